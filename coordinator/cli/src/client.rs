@@ -71,6 +71,7 @@ services! {
     channels: ChannelService,
     configuration: ConfigService,
     routes: RouteService,
+    objectives: ObjectiveService,
     silences: SilenceService,
     status_pages: StatusPageService,
     projects: ProjectService,

@@ -18,8 +18,8 @@ use vigilmon_common::rotation::{SHIFT_PATH, parse_shift};
 use vigilmon_common::{duration, scalar};
 use vigilmon_proto::keys::text::{self as value, Unreadable};
 use vigilmon_proto::keys::{
-    CHANNEL, Case, Field, Flag, HEARTBEAT, Key, MATCH, MONITOR, REPORT, ROUTE, STATUS_PAGE, Syntax,
-    Table, ValueType, Words,
+    CHANNEL, Case, Field, Flag, HEARTBEAT, Key, MATCH, MONITOR, OBJECTIVE, REPORT, ROUTE,
+    STATUS_PAGE, Syntax, Table, ValueType, Words,
 };
 use vigilmon_proto::{convert, v1};
 
@@ -73,6 +73,11 @@ impl FromFlags for v1::Channel {
 
 impl FromFlags for v1::StatusPage {
     const TABLES: &'static [&'static Table<Self>] = &[&STATUS_PAGE];
+    const WITHIN: &'static str = "";
+}
+
+impl FromFlags for v1::Objective {
+    const TABLES: &'static [&'static Table<Self>] = &[&OBJECTIVE];
     const WITHIN: &'static str = "";
 }
 

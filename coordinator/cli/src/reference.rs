@@ -10,8 +10,8 @@ use std::path::Path;
 
 use clap::{Arg, Command, Parser};
 use vigilmon_proto::keys::{
-    CHANNEL, HEARTBEAT, HTTP_STEP, LISTS, MAINTENANCE, MONITOR, REGION, ROUTE, SILENCE,
-    STATUS_PAGE, STEP, Table, ValueType,
+    ALL_LISTS, CHANNEL, HEARTBEAT, HTTP_STEP, MAINTENANCE, MONITOR, OBJECTIVE, REGION, ROUTE,
+    SILENCE, STATUS_PAGE, STEP, Table, ValueType,
 };
 
 use crate::Arguments;
@@ -310,11 +310,12 @@ fn yaml_reference() -> String {
             "status_pages" => key_tables(list, &STATUS_PAGE, printed),
             "silences" => key_tables(list, &SILENCE, printed),
             "maintenance" => key_tables(list, &MAINTENANCE, printed),
+            "objectives" => key_tables(list, &OBJECTIVE, printed),
             _ => panic!("{list} has no key table"),
         };
         format!("\n## {list}\n\n{help}.\n{tables}")
     };
-    LISTS.map(section).concat()
+    ALL_LISTS.map(section).concat()
 }
 
 /// Splits a command line into words, as a shell does.

@@ -7,8 +7,8 @@ use vigilmon_common::account::{AccountChange, Accounts, MemberRole};
 use vigilmon_common::decide::Durable;
 use vigilmon_common::heartbeat::{self, Disruptions, Heartbeat};
 use vigilmon_common::id::{
-    AgentId, ChannelId, Epoch, IncidentId, MonitorId, ProjectId, RouteId, SilenceId, StatusPageId,
-    TokenId,
+    AgentId, ChannelId, Epoch, IncidentId, MonitorId, ObjectiveId, ProjectId, RouteId, SilenceId,
+    StatusPageId, TokenId,
 };
 use vigilmon_common::incident::Incident;
 use vigilmon_common::maintenance::{self, LogChange};
@@ -16,6 +16,7 @@ use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::objective::Objective;
 use vigilmon_common::project::Project;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::report::ChannelReport;
@@ -89,6 +90,10 @@ pub enum Change {
     RemoveShiftNotices(ChannelId),
     PutRoute(Box<Route>),
     RemoveRoute(RouteId),
+    #[doc(hidden)]
+    PutObjective(Box<Objective>),
+    #[doc(hidden)]
+    RemoveObjective(ObjectiveId),
     PutSilence(Box<Silence>),
     RemoveSilence(SilenceId),
     /// A record of the maintenance log was saved or deleted.
@@ -176,6 +181,7 @@ impl Change {
             Self::PutHeartbeat(it) => Some(it.project),
             Self::PutChannel(it) => Some(it.project),
             Self::PutRoute(it) => Some(it.project),
+            Self::PutObjective(it) => Some(it.project),
             Self::PutSilence(it) => Some(it.project),
             Self::PutStatusPage(it) => Some(it.project),
             Self::PutRegion(it) => Some(it.project),

@@ -12,14 +12,16 @@ use std::thread;
 use vigilmon_common::heartbeat::Disruptions;
 use vigilmon_common::id::{ChannelId, MonitorId, StatusPageId};
 use vigilmon_common::monitor::CompactMonitor;
+use vigilmon_common::objective::Objective;
 use vigilmon_common::report::ChannelReport;
 use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 
 use super::record::state::{
-    is_monitor, read, read_disruptions, read_monitor, read_overrides, read_page_details,
-    read_partial_warnings, read_removals, read_reports, read_shift_notices, without_shard,
+    is_monitor, read, read_disruptions, read_monitor, read_objectives, read_overrides,
+    read_page_details, read_partial_warnings, read_removals, read_reports, read_shift_notices,
+    without_shard,
 };
 use super::undo::Removal;
 use super::{Entry, Seal, State, StoreError};
@@ -49,6 +51,8 @@ pub struct Loaded {
     pub disruptions: BTreeMap<MonitorId, Disruptions>,
     /// Not in `state` for the same reason.
     pub removals: Vec<Removal>,
+    /// Not in `state` for the same reason.
+    pub objectives: Vec<Objective>,
 }
 
 impl Loaded {
@@ -69,6 +73,7 @@ impl Loaded {
         let disruptions = read_disruptions(&others)?;
         let partial_warnings = read_partial_warnings(&others)?;
         let removals = read_removals(&others)?;
+        let objectives = read_objectives(&others)?;
         let decode = |entries: &[Entry]| -> Result<Vec<_>, StoreError> {
             let monitors = entries.iter().map(|(_, value)| read_monitor(value, seal));
             monitors
@@ -95,6 +100,7 @@ impl Loaded {
                 partial_warnings,
                 disruptions,
                 removals,
+                objectives,
             }))
         })
     }
@@ -122,6 +128,7 @@ impl From<State> for Loaded {
             partial_warnings: BTreeMap::new(),
             disruptions: BTreeMap::new(),
             removals: Vec::new(),
+            objectives: Vec::new(),
         }
     }
 }

@@ -16,6 +16,7 @@ use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::objective::Objective;
 use vigilmon_common::references::restore::Lost;
 use vigilmon_common::report::{ChannelReport, ReportSettings};
 use vigilmon_common::silence::Silence;
@@ -40,6 +41,7 @@ pub enum ObjectKind {
     StatusPage,
     Silence,
     Maintenance,
+    Objective,
 }
 
 impl ObjectKind {
@@ -54,6 +56,7 @@ impl ObjectKind {
             Self::StatusPage => "status page",
             Self::Silence => "silence",
             Self::Maintenance => "maintenance",
+            Self::Objective => "objective",
         }
     }
 
@@ -79,6 +82,7 @@ pub enum Version {
     Route(Box<Route>, Vec<Option<MonitorId>>),
     StatusPage(Box<StatusPage>, Box<PageDetails>),
     Silence(Box<Silence>),
+    Objective(Box<Objective>),
 }
 
 #[derive(Clone, Debug)]
@@ -106,6 +110,7 @@ impl Version {
             Self::StatusPage(..) => ObjectKind::StatusPage,
             Self::Silence(it) if it.maintenance.is_some() => ObjectKind::Maintenance,
             Self::Silence(_) => ObjectKind::Silence,
+            Self::Objective(_) => ObjectKind::Objective,
         }
     }
 
@@ -118,6 +123,7 @@ impl Version {
             Self::Route(it, _) => it.id.as_bytes(),
             Self::StatusPage(it, _) => it.id.as_bytes(),
             Self::Silence(it) => it.id.as_bytes(),
+            Self::Objective(it) => it.id.as_bytes(),
         }
     }
 
@@ -140,11 +146,12 @@ impl Version {
             Self::Route(it, _) => it.name.to_string(),
             Self::StatusPage(it, _) => it.slug.to_string(),
             Self::Silence(it) => it.name(),
+            Self::Objective(it) => it.name.to_string(),
         }
     }
 
-    /// Whether saving this channel, route or status page in place of `former` changes no setting.
-    /// Other objects are only saved if they differ.
+    /// Whether saving this channel, route, status page or objective in place of `former` changes no
+    /// setting. Other objects are only saved if they differ.
     #[must_use]
     pub fn repeats(&self, former: &Self) -> bool {
         match (former, self) {
@@ -176,6 +183,7 @@ impl Version {
                     }
                     && former_details == details
             }
+            (Self::Objective(former), Self::Objective(it)) => it.repeats(former),
             _ => false,
         }
     }

@@ -12,8 +12,8 @@ use vigilmon_common::duration;
 use vigilmon_common::name::Region;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{
-    CHANNEL, HEARTBEAT, HTTP_STEP, Key, LISTS, MAINTENANCE, MONITOR, REGION, ROUTE, SILENCE,
-    STATUS_PAGE, STEP, Table, ValueType,
+    ALL_LISTS, CHANNEL, HEARTBEAT, HTTP_STEP, Key, MAINTENANCE, MONITOR, OBJECTIVE, REGION, ROUTE,
+    SILENCE, STATUS_PAGE, STEP, Table, ValueType,
 };
 use vigilmon_proto::{convert, v1};
 
@@ -136,7 +136,9 @@ pub fn document(configuration: &v1::Configuration) -> Document {
     let silences = silences.map(|it| object(&it.name, &SILENCE, Some(it)));
     let maintenance = configuration.maintenance.iter();
     let maintenance = maintenance.map(|it| object(&it.name, &MAINTENANCE, Some(it)));
-    let lists: [Vec<Document>; 8] = [
+    let objectives = configuration.objectives.iter();
+    let objectives = objectives.map(|it| object(&it.name, &OBJECTIVE, Some(it)));
+    let lists: [Vec<Document>; ALL_LISTS.len()] = [
         regions.collect(),
         channels.collect(),
         routes.collect(),
@@ -145,8 +147,9 @@ pub fn document(configuration: &v1::Configuration) -> Document {
         pages.collect(),
         silences.collect(),
         maintenance.collect(),
+        objectives.collect(),
     ];
-    let lists = LISTS
+    let lists = ALL_LISTS
         .iter()
         .zip(lists)
         .filter(|(_, items)| !items.is_empty());

@@ -21,6 +21,8 @@ pub mod incident;
 pub mod lists;
 mod mask;
 pub mod monitor;
+#[doc(hidden)]
+pub mod objective;
 pub mod outcome;
 pub mod result;
 pub mod route;

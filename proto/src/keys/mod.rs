@@ -38,6 +38,7 @@ mod channel;
 pub mod check;
 mod heartbeat;
 mod monitor;
+mod objective;
 mod presentation;
 mod route;
 mod silence;
@@ -52,13 +53,16 @@ pub use check::multistep::HTTP_STEP;
 pub use field::{Case, Field};
 pub use heartbeat::HEARTBEAT;
 pub use monitor::MONITOR;
+#[doc(hidden)]
+pub use objective::OBJECTIVE;
 pub use presentation::{Presentation, Summary, Syntax};
 pub use route::{MATCH, ROUTE, STEP};
 pub use silence::{MAINTENANCE, SILENCE};
 pub use status_page::STATUS_PAGE;
 
 /// The top-level lists of a configuration file, with their descriptions.
-pub const LISTS: [(&str, &str); 8] = [
+#[doc(hidden)]
+pub const ALL_LISTS: [(&str, &str); 9] = [
     ("regions", "Regions from which agents run checks"),
     ("channels", "Notification channels"),
     ("routes", "Rules that send notifications to channels"),
@@ -67,7 +71,14 @@ pub const LISTS: [(&str, &str); 8] = [
     ("status_pages", "Public status pages"),
     ("silences", "Silences, such as quiet hours"),
     ("maintenance", "Maintenance windows"),
+    (
+        "objectives",
+        "Uptime targets of services, with error budgets",
+    ),
 ];
+
+/// The top-level lists of a configuration file up to version 0.5, with their descriptions.
+pub const LISTS: [(&str, &str); 8] = *ALL_LISTS.first_chunk().expect("lists are only added");
 
 /// A map with known keys, which sets fields of the message `M`.
 pub struct Table<M: 'static> {
@@ -229,7 +240,8 @@ pub fn flag_of(path: &str) -> Option<&'static Flag> {
     let in_routing = || CHANNEL.flag(path).or_else(|| ROUTE.flag(path));
     // Status pages come first, because their `monitors` key is also an alias in matchers.
     let in_page_or_matcher = || STATUS_PAGE.flag(path).or_else(|| MATCH.flag(path));
-    in_monitors.or_else(in_routing).or_else(in_page_or_matcher)
+    let found = in_monitors.or_else(in_routing).or_else(in_page_or_matcher);
+    found.or_else(|| OBJECTIVE.flag(path))
 }
 
 /// Replaces flags with key names (`--json` with `json`), for messages shown outside the CLI.

@@ -326,7 +326,7 @@ fn parse_duration(text: &str) -> Result<prost_types::Duration, Unreadable> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{CHANNEL, HEARTBEAT, MONITOR, ROUTE, STATUS_PAGE, Table};
+    use super::super::{CHANNEL, HEARTBEAT, MONITOR, OBJECTIVE, ROUTE, STATUS_PAGE, Table};
     use super::*;
 
     /// Returns valid sample values for a key.
@@ -394,6 +394,7 @@ mod tests {
             assert_keys_round_trip(&STATUS_PAGE),
         ];
         assert!(counts.into_iter().all(|count| count > 5), "{counts:?}");
+        assert_eq!(assert_keys_round_trip(&OBJECTIVE), 5);
     }
 
     #[test]

@@ -82,6 +82,7 @@ def create_objects(api: Api) -> None:
         ("regions", "createRegion"),
         ("channels", "createChannel"),
         ("routes", "createRoute"),
+        ("objectives", "createObjective"),
         ("monitors", "createMonitor"),
         ("heartbeats", "createHeartbeat"),
         ("status-pages", "createStatusPage"),
@@ -146,7 +147,7 @@ def call_remaining_operations(api: Api) -> None:
     assert api.client.post("/settings/test-email", json={"to": "ops@example.com"}).status_code == httpx.codes.CONFLICT
     # These end or remove objects, so their order matters.
     last = ["resolveIncident", "excludeIncident", "deletePost", "deleteSubscriber", "deleteStatusPage"]
-    last += ["deleteSilence", "deleteRoute", "deleteChannel"]
+    last += ["deleteSilence", "deleteObjective", "deleteRoute", "deleteChannel"]
     last += ["deleteMonitor", "deleteHeartbeat", "deleteRegion", "revokeAgent", "revokeAgentToken", "revokeToken"]
     last += ["deleteProject"]
     last += ["deleteMember", "deleteUser"]

@@ -15,6 +15,7 @@ use vigilmon_common::monitor::{MonitorDraft, MonitorSpec, MovedSecrets};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_common::notify::zone::Zone;
+use vigilmon_common::objective::Objective;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
@@ -28,7 +29,7 @@ use vigilmon_proto::convert::channel::{report_from_wire, rotation_from_wire};
 use vigilmon_proto::convert::monitor::draft_over;
 use vigilmon_proto::convert::route::{self, unheard_to_wire};
 use vigilmon_proto::convert::spec::moved_secrets;
-use vigilmon_proto::convert::{heartbeat, silence};
+use vigilmon_proto::convert::{heartbeat, objective, silence};
 use vigilmon_proto::v1;
 use vigilmon_store::token;
 use vigilmon_store::undo::{ObjectKind, Version};
@@ -186,8 +187,10 @@ pub(crate) async fn export(
     if let Some(admin) = &admin {
         admin.audit_secret_export().await?;
     }
+    let (current, objectives) = snapshot(ctx);
     let export = export::Export {
-        current: &ctx.compact_configuration(),
+        current: &current,
+        objectives: &objectives,
         project: ctx.project(),
         now: ctx.now(),
         key: admin.as_ref().map(|admin| admin.secret_key()),
@@ -218,7 +221,7 @@ struct Planned {
 
 impl Planned {
     fn steps(&self, ctx: &Viewer, plan: &CompactPlan) -> Vec<v1::ConfigStep> {
-        let mut steps = plan_steps(ctx, &self.current, plan);
+        let mut steps = plan_steps(ctx, &self.current, plan, &self.extras);
         add_warnings(&mut steps, &self.moved);
         restore::warn_about_tokens(&mut steps, plan, &self.extras);
         steps
@@ -261,8 +264,9 @@ fn plan_steps(
     ctx: &Viewer,
     current: &CompactConfiguration,
     plan: &CompactPlan,
+    extras: &PlanExtras,
 ) -> Vec<v1::ConfigStep> {
-    let mut steps = ChangeList::of(current, plan).steps(plan, &ctx.incidents(true));
+    let mut steps = ChangeList::of(current, plan).steps(plan, extras, &ctx.incidents(true));
     let now = ctx.now();
     let with_agents = ctx.directory().regions_with_agents(now);
     let saved = plan.monitors.iter().map(|save| &save.now);
@@ -325,6 +329,13 @@ fn plan_steps(
     steps
 }
 
+/// The configuration, and the objectives that its etag also covers.
+fn snapshot(ctx: &Viewer) -> (CompactConfiguration, Vec<Objective>) {
+    let directory = ctx.directory();
+    let objectives = directory.objectives().values().cloned().collect();
+    (directory.compact_configuration(), objectives)
+}
+
 /// Runs on a blocking thread, because validating thousands of resources is slow.
 async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Result<Planned> {
     let Prepared {
@@ -353,7 +364,9 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
         if replace {
             wire.make_explicit();
         }
-        let current = ctx.compact_configuration();
+        let (current, stored_objectives) = snapshot(&ctx);
+        let objectives = std::mem::take(&mut wire.others.objectives).into_iter();
+        let objectives = Vec::from_iter(objectives.map(objective::draft_from_wire));
         let mut converter = Converter {
             ctx: &ctx,
             current: &current,
@@ -366,7 +379,7 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
         let private = converter.private_regions(&wire.others.regions);
         let (desired, outlines) = converter.convert(wire.others, &wire.monitors, pages, prune)?;
         let Converter {
-            problems,
+            mut problems,
             generated_secrets,
             moved,
             mut extras,
@@ -374,6 +387,13 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
             ..
         } = converter;
         extras.pruned_by = desired.prune.clone().unwrap_or_default();
+        let unchanged_objectives = extras.plan_objectives(
+            &objectives,
+            &stored_objectives,
+            current.project,
+            ctx.now(),
+            &mut problems,
+        );
         let draft = |index: usize| {
             // `convert` has already reported the errors.
             let monitor = v1::Monitor::decode(wire.monitors[index].clone()).unwrap_or_default();
@@ -397,6 +417,7 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
             plan.notes
                 .extend(restore::notes(&ctx, &extras, &not_restored));
             plan.audit_detail = audit_detail;
+            plan.unchanged += unchanged_objectives;
         }
         let unrouted = plan.as_ref().ok().and_then(|plan| {
             let silenced = current.silenced_by(&current.with(plan));

@@ -141,6 +141,7 @@ async fn check_configuration(ctx: &Operator) -> Result<Vec<Finding>> {
         findings.extend(alerting::links(&directory, ctx.public_url()));
         findings.extend(alerting::status_pages(&directory));
         findings.extend(alerting::routes(&directory));
+        findings.extend(alerting::objectives(&directory));
         findings.extend(alerting::system_route(&routing, &directory));
     }
     findings.extend(alerting::alarms(&configuration, &routing, now));

@@ -21,6 +21,12 @@ macro_rules! methods {
 }
 
 methods! {
+    "ObjectiveService/ListObjectives" Viewer objective::list;
+    "ObjectiveService/GetObjective" Viewer objective::get;
+    "ObjectiveService/CreateObjective" Editor objective::create, objective::validate_create;
+    "ObjectiveService/UpdateObjective" Editor objective::update, objective::validate_update;
+    "ObjectiveService/DeleteObjective" Editor objective::delete;
+
     "RouteService/ListRoutes" Viewer route::list;
     "RouteService/GetRoute" Viewer route::get;
     "RouteService/CreateRoute" Editor route::create, route::validate_create;

@@ -48,6 +48,7 @@ mod method;
 mod methods;
 pub mod monitor;
 mod names;
+pub mod objective;
 mod page;
 pub mod ping;
 mod ping_token;

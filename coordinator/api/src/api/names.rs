@@ -11,6 +11,7 @@ pub(super) fn in_use(ctx: &Viewer, object: Object, name: &str, own: &str) -> Pro
     let id = |reference: &str| match object {
         Object::Channel => Some(ctx.directory().channel(reference)?.id.to_string()),
         Object::Route => Some(ctx.directory().route(reference)?.id.to_string()),
+        Object::Objective => Some(ctx.directory().objective(reference)?.id.to_string()),
         Object::StatusPage => Some(ctx.status_page(reference).ok()?.page.id.to_string()),
         Object::Region => {
             let region = Region::parse(reference).ok()?;
@@ -56,6 +57,7 @@ fn in_other_case(ctx: &Viewer, object: Object, reference: &str) -> Option<String
         }
         Object::Channel => Box::new(directory.channels().values().map(|it| it.name.as_str())),
         Object::Route => Box::new(directory.routes().values().map(|it| it.name.as_str())),
+        Object::Objective => Box::new(directory.objectives().values().map(|it| it.name.as_str())),
         Object::StatusPage => Box::new(
             directory
                 .status_pages()

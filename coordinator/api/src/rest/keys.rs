@@ -7,7 +7,7 @@ use serde_json::Value;
 use vigilmon_common::notify::service::Service;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_proto::json::{Hook, Message};
-use vigilmon_proto::keys::{CHANNEL, HEARTBEAT, MATCH, MONITOR, ROUTE, SILENCE};
+use vigilmon_proto::keys::{CHANNEL, HEARTBEAT, MATCH, MONITOR, OBJECTIVE, ROUTE, SILENCE};
 
 use super::error::PROBLEMS_MAX;
 use super::operation::Operation;
@@ -115,6 +115,7 @@ pub(super) fn proto_path(message: Message, key: &str) -> Option<String> {
                 None => CHANNEL.api_path(key),
             }
         }
+        ("Objective", _) => OBJECTIVE.api_path(key),
         ("Route", _) => ROUTE.api_path(key).or_else(|| MATCH.api_path(key)),
         ("Region" | "CreateRegionRequest", "name" | "region") => Some("id".to_owned()),
         ("CreateSilenceRequest", "name") => Some("maintenance".to_owned()),

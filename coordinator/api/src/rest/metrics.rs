@@ -1,4 +1,4 @@
-//! `GET /api/v1/metrics`: the state of each monitor and heartbeat, for Prometheus.
+//! `GET /api/v1/metrics`: the state of each monitor, heartbeat and objective, for Prometheus.
 //!
 //! The series come from the two list methods, so a token sees the same monitors here as there. The
 //! coordinator's own metrics are in `vigilmon_engine::metrics`.
@@ -7,6 +7,8 @@ use axum::response::Response;
 use http::HeaderMap;
 use prometheus_client::registry::Registry;
 use prost::Message as _;
+use vigilmon_common::name::has_labels;
+use vigilmon_common::objective::Objective;
 use vigilmon_engine::metrics::{metrics_page, render};
 use vigilmon_proto::json::Selection;
 use vigilmon_proto::v1;
@@ -32,8 +34,8 @@ pub(super) async fn respond(
     let filter = v1::ListMonitorsRequest::decode(query.request)
         .map_err(|error| ApiError::Internal(error.to_string()))?;
     let viewer = viewer.in_project(&filter.project)?;
-    let [monitor_fields, heartbeat_fields] =
-        ["Monitor", "Heartbeat"].map(|message| Selection::parse(message, &["name", "state"]).0);
+    let [monitor_fields, heartbeat_fields] = ["Monitor", "Heartbeat"]
+        .map(|message| Selection::parse(message, &["name", "state", "uptime"]).0);
     let monitors = |page_size, page_token| {
         let request = v1::ListMonitorsRequest {
             page_size,
@@ -64,28 +66,28 @@ pub(super) async fn respond(
 
     let mut series = Series {
         project: viewer.project().to_owned(),
-        monitors: Vec::new(),
-        heartbeats: Vec::new(),
+        ..Series::default()
     };
-    // An item without a state was deleted while its page was being read.
+    let is_selected = |it: &Objective| has_labels(&it.labels, &filter.labels);
+    if viewer.resources().objectives().values().any(is_selected) {
+        let measured = viewer.measure_objectives(None).await;
+        series.objectives = Vec::clone(&*measured.map_err(ApiError::from)?);
+        series.objectives.retain(|(it, _)| is_selected(it));
+    }
     let mut next = Some(String::new());
     while let Some(token) = next {
         let page = monitors(MONITORS_MAX, token).await?;
-        let states = page
-            .monitors
+        page.monitors
             .into_iter()
-            .map(|it| Some((it.name, it.state?)));
-        series.monitors.extend(states.flatten());
+            .for_each(|it| series.add_monitor(it));
         next = Some(page.next_page_token).filter(|token| !token.is_empty());
     }
     let mut next = Some(String::new());
     while let Some(token) = next {
         let page = heartbeats(MONITORS_MAX, token).await?;
-        let states = page
-            .heartbeats
+        page.heartbeats
             .into_iter()
-            .map(|it| Some((it.name, it.state?)));
-        series.heartbeats.extend(states.flatten());
+            .for_each(|it| series.add_heartbeat(it));
         next = Some(page.next_page_token).filter(|token| !token.is_empty());
     }
     Ok(metrics_page(headers, encode(series)))

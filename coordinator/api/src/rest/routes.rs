@@ -159,6 +159,12 @@ pub(super) static ROUTES: &[Route] = {
     route(Patch,  "/routes/{ref}", "RouteService/UpdateRoute", "updateRoute"),
     route(Delete, "/routes/{ref}", "RouteService/DeleteRoute", "deleteRoute"),
 
+    route(Get,    "/objectives", "ObjectiveService/ListObjectives", "listObjectives"),
+    route(Post,   "/objectives", "ObjectiveService/CreateObjective", "createObjective"),
+    route(Get,    "/objectives/{ref}", "ObjectiveService/GetObjective", "getObjective"),
+    route(Patch,  "/objectives/{ref}", "ObjectiveService/UpdateObjective", "updateObjective"),
+    route(Delete, "/objectives/{ref}", "ObjectiveService/DeleteObjective", "deleteObjective"),
+
     route(Get,    "/silences", "SilenceService/ListSilences", "listSilences"),
     route(Post,   "/silences", "SilenceService/CreateSilence", "createSilence"),
     route(Patch,  "/silences/{ref}", "SilenceService/UpdateSilence", "updateSilence"),

@@ -76,6 +76,7 @@ fn every_configuration_key_maps_to_a_field() {
         ("Channel", paths(&keys::CHANNEL)),
         ("Route", paths(&keys::ROUTE)),
         ("Route", paths(&keys::MATCH)),
+        ("Objective", paths(&keys::OBJECTIVE)),
         ("StatusPage", paths(&keys::STATUS_PAGE)),
         ("Region", paths(&keys::REGION)),
         ("SilenceDefinition", paths(&keys::SILENCE)),

@@ -179,6 +179,7 @@ pub(crate) async fn export(
         config.status_pages.extend(part.status_pages);
         config.silences.extend(part.silences);
         config.maintenance.extend(part.maintenance);
+        config.objectives.extend(part.objectives);
         config.omitted.extend(part.omitted);
         config.redacted |= part.redacted;
     }
@@ -237,6 +238,7 @@ fn contents(config: &v1::Configuration) -> String {
         (config.status_pages.len(), "status page"),
         (config.silences.len(), "silence"),
         (config.maintenance.len(), "maintenance window"),
+        (config.objectives.len(), "objective"),
     ];
     let counts = counts.map(|(count, noun)| counted(count, noun));
     counts.join(", ")
@@ -318,6 +320,9 @@ async fn planned(
     let channels = &read.desired.channels;
     if channels.iter().any(|it| rotation::of(it).is_some()) {
         rotation::require_support(client).await?;
+    }
+    if !read.desired.objectives.is_empty() {
+        super::objective::require_support(client).await?;
     }
     let request = v1::PlanRequest {
         project: client.project.clone(),

@@ -7,7 +7,7 @@ use clap::{ArgMatches, Args, FromArgMatches, Subcommand};
 
 use super::{
     Command, agent, channel, configuration, coordinator, heartbeat, incident, member, monitor,
-    on_call, project, region, route, silence, status_page, token, up, uptime,
+    objective, on_call, project, region, route, silence, status_page, token, up, uptime,
 };
 
 type Augment = fn(clap::Command) -> clap::Command;
@@ -19,6 +19,7 @@ const PARSERS: &[(&str, Augment)] = &[
     ("incident", group::<incident::IncidentCommand>),
     ("uptime", uptime::UptimeArgs::augment_args),
     ("channel", group::<channel::ChannelCommand>),
+    ("objective", group::<objective::ObjectiveCommand>),
     ("route", group::<route::RouteCommand>),
     ("on-call", group::<on_call::OnCallCommand>),
     ("silence", group::<silence::SilenceCommand>),

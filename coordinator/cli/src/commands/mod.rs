@@ -26,6 +26,7 @@ mod invoked;
 mod manual;
 mod member;
 mod monitor;
+mod objective;
 mod on_call;
 mod policy;
 mod project;
@@ -79,6 +80,9 @@ pub(crate) enum Command {
     /// Manage maintenance windows
     #[command(subcommand)]
     Maintenance(silence::MaintenanceCommand),
+    /// Manage uptime objectives (SLOs) and show their error budgets
+    #[command(subcommand)]
+    Objective(objective::ObjectiveCommand),
     /// Manage public status pages
     #[command(subcommand)]
     StatusPage(Box<status_page::StatusPageCommand>),
@@ -201,6 +205,7 @@ pub(crate) fn run(
             Command::Uptime(args) => uptime::run(args, &client, output).await,
             Command::Policy(command) => policy::run(command, &client, format).await,
             Command::Channel(command) => channel::run(command, &client, format).await,
+            Command::Objective(command) => objective::run(command, &client, format).await,
             Command::Route(command) => route::run(command, &client, format).await,
             Command::OnCall(command) => on_call::run(command, &client, format).await,
             Command::StatusPage(command) => status_page::run(command, &client, format).await,

@@ -206,7 +206,7 @@ fn row(uptime: &v1::Uptime, zone: &TimeZone) -> [String; 6] {
 }
 
 /// Formats a percentage, such as `99.95%`.
-fn percent(share: Option<f64>) -> String {
+pub(super) fn percent(share: Option<f64>) -> String {
     match share {
         None => "-".to_owned(),
         Some(share) if share >= 100.0 => "100%".to_owned(),

@@ -9,7 +9,8 @@ use std::rc::Rc;
 
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{
-    CHANNEL, HEARTBEAT, MAINTENANCE, MONITOR, REGION, ROUTE, SILENCE, STATUS_PAGE, Table, ValueType,
+    CHANNEL, HEARTBEAT, MAINTENANCE, MONITOR, OBJECTIVE, REGION, ROUTE, SILENCE, STATUS_PAGE,
+    Table, ValueType,
 };
 use vigilmon_proto::limits::CONFIGURATION_MAX;
 use vigilmon_proto::v1;
@@ -96,6 +97,12 @@ impl Messages {
                 announce,
                 ..window
             });
+        }
+        for node in items(root.get("objectives")) {
+            let (name, objective) = self.object("objectives", node, &OBJECTIVE, problems);
+            self.wire
+                .objectives
+                .push(v1::Objective { name, ..objective });
         }
     }
 

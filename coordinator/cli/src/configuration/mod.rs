@@ -159,6 +159,7 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
                     "status_pages",
                     "silences",
                     "maintenance",
+                    "objectives",
                 ],
             );
             let has_monitors = has_any_list(&root, &["monitors", "heartbeats"]);

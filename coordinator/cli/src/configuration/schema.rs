@@ -4,8 +4,8 @@
 use serde_json::{Map, Value, json};
 use vigilmon_common::notify::channel::event;
 use vigilmon_proto::keys::{
-    CHANNEL, HEARTBEAT, HTTP_STEP, Key, LISTS, MAINTENANCE, MONITOR, REGION, ROUTE, SILENCE,
-    STATUS_PAGE, STEP, Table, ValueType,
+    ALL_LISTS, CHANNEL, HEARTBEAT, HTTP_STEP, Key, MAINTENANCE, MONITOR, OBJECTIVE, REGION, ROUTE,
+    SILENCE, STATUS_PAGE, STEP, Table, ValueType,
 };
 
 use super::check::EXTENSION_PREFIX;
@@ -20,8 +20,9 @@ pub(crate) fn schema() -> Value {
         table(&STATUS_PAGE),
         table(&SILENCE),
         table(&MAINTENANCE),
+        table(&OBJECTIVE),
     ];
-    let lists = LISTS.iter().zip(items).map(|((name, help), items)| {
+    let lists = ALL_LISTS.iter().zip(items).map(|((name, help), items)| {
         let mut schema = list(items);
         schema["description"] = json!(help);
         ((*name).to_owned(), schema)

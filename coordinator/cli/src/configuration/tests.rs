@@ -1,5 +1,5 @@
 use vigilmon_proto::keys::{
-    CHANNEL, HEARTBEAT, Key, MONITOR, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
+    CHANNEL, HEARTBEAT, Key, MONITOR, OBJECTIVE, ROUTE, STATUS_PAGE, STEP, Table, ValueType,
 };
 
 use super::files::File;
@@ -140,7 +140,7 @@ routes: x
             "a.yaml:14:5: monitor: name: is required for a monitor",
             "a.yaml:14:11: monitor: http: expected a map, found a list",
             "a.yaml:15:13: monitor: labels: the value has no `=`; use key: value or key=value",
-            "a.yaml:16:1: unknown top-level key `colour`; valid keys are regions, channels, routes, monitors, heartbeats, status_pages, silences, maintenance",
+            "a.yaml:16:1: unknown top-level key `colour`; valid keys are regions, channels, routes, monitors, heartbeats, status_pages, silences, maintenance, objectives",
             "a.yaml:17:9: routes: expected a list",
         ]
     );
@@ -477,11 +477,12 @@ fn every_flag_has_its_key() {
             command.find_subcommand(name).unwrap().clone()
         })
     };
-    let objects: [(&[&str], Vec<&str>); 5] = [
+    let objects: [(&[&str], Vec<&str>); 6] = [
         (&["monitor", "add"], keys_of(&MONITOR)),
         (&["heartbeat", "add"], keys_of(&HEARTBEAT)),
         (&["channel", "add"], keys_of(&CHANNEL)),
         (&["route", "add"], keys_of(&ROUTE)),
+        (&["objective", "add"], keys_of(&OBJECTIVE)),
         (&["status-page", "add"], keys_of(&STATUS_PAGE)),
     ];
     for (path, keys) in objects {

@@ -8,7 +8,7 @@ pub(super) const GROUPS: [(&str, &str); 4] = [
     ),
     (
         "Alerting and reports",
-        "route on-call maintenance silence uptime watch policy",
+        "route on-call maintenance silence uptime objective watch policy",
     ),
     (
         "Configuration and discovery",
@@ -70,6 +70,8 @@ pub(super) const SAMPLE_ARGUMENTS: &[(&str, &str)] = &[
     ("member", "ana@example.com"),
     ("member set", "ana@example.com --role editor"),
     ("monitor", "api"),
+    ("objective", "api"),
+    ("objective edit", "api --target 99.95"),
     ("on-call", "primary"),
     ("project", "acme"),
     ("region", "eu-west"),

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use vigilmon_common::project::{DEFAULT_PROJECT, ProjectName};
 
 /// The commands that act on a project.
-const COMMANDS: [&str; 21] = [
+const COMMANDS: [&str; 22] = [
     "agent",
     "apply",
     "audit",
@@ -19,6 +19,7 @@ const COMMANDS: [&str; 21] = [
     "maintenance",
     "member",
     "monitor",
+    "objective",
     "on-call",
     "region",
     "route",

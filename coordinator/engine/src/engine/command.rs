@@ -104,6 +104,7 @@ pub enum Object {
     Project,
     /// A recorded change to the configuration.
     Change,
+    Objective,
 }
 
 impl Object {
@@ -133,6 +134,7 @@ impl Object {
             Self::User => "user",
             Self::Project => "project",
             Self::Change => "change",
+            Self::Objective => "objective",
         }
     }
 }

@@ -10,13 +10,15 @@ use vigilmon_common::fleet::presence::LOST_AFTER;
 use vigilmon_common::fleet::skew::SkewTracker;
 use vigilmon_common::fleet::unjudged;
 use vigilmon_common::id::{
-    AgentId, ChannelId, MonitorId, ProjectId, RouteId, SessionId, SilenceId, StatusPageId, TokenId,
+    AgentId, ChannelId, MonitorId, ObjectiveId, ProjectId, RouteId, SessionId, SilenceId,
+    StatusPageId, TokenId,
 };
 use vigilmon_common::incident::{AgentEvidence, Incident, VoteState};
 use vigilmon_common::monitor::{self, CompactMonitor, Kind};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route, check_fallback};
 use vigilmon_common::notify::route::RouteNames;
+use vigilmon_common::objective::Objective;
 use vigilmon_common::outcome::{Reason, ReasonCode};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::quota::EmailCount;
@@ -39,6 +41,7 @@ mod index;
 mod labeled;
 mod load;
 mod monitors;
+mod objectives;
 mod quota;
 mod region_counts;
 mod removals;
@@ -121,6 +124,7 @@ pub struct Directory {
     overrides: BTreeMap<ChannelId, Overrides>,
     shift_notices: BTreeMap<ChannelId, ShiftNotices>,
     routes: BTreeMap<RouteId, Route>,
+    objectives: BTreeMap<ObjectiveId, Objective>,
     /// Oldest first.
     silences: Vec<Silence>,
     status_pages: status_pages::StatusPages,

@@ -48,6 +48,7 @@ mod incident_context;
 mod incident_history;
 mod mailings;
 mod members;
+mod objectives;
 mod observe;
 mod on_demand;
 mod projects;
@@ -63,12 +64,15 @@ mod uptime;
 
 pub use agent_sessions::HandedOver;
 pub use incident_history::IncidentPlace;
+pub(crate) use objectives::FigureCache;
+pub use objectives::Measured;
 pub use observe::ProjectSummary;
 pub(crate) use on_demand::PendingChecks;
 pub use on_demand::{CheckRow, CheckTarget};
 pub use recent_history::MonitorHistory;
 pub use settings::BlockedChannel;
 pub use simulation::SimulationPermit;
+pub(crate) use uptime::BATCH;
 pub use uptime::{UptimeLately, Watched};
 use vigilmon_store::{AgentTokenRecord, ApiTokenRecord, Stores};
 

@@ -64,8 +64,8 @@ pub use fleet::{
     CREATED_BY_SLUG_MAX, NewApiToken, NewInvitation, OVERLAP_DEFAULT, OVERLAP_MAX, RegionSettings,
 };
 pub use handle::{
-    BlockedChannel, CheckRow, CheckTarget, HandedOver, Handle, IncidentPlace, MonitorHistory,
-    ProjectSummary, SimulationPermit, UptimeLately, Watched,
+    BlockedChannel, CheckRow, CheckTarget, HandedOver, Handle, IncidentPlace, Measured,
+    MonitorHistory, ProjectSummary, SimulationPermit, UptimeLately, Watched,
 };
 pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};
 pub use incidents::SharedIncidents;

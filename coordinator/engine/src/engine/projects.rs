@@ -57,6 +57,7 @@ pub struct ProjectState {
     pub(crate) remarks: super::StatusCache<vigilmon_common::decide::Remarks>,
     pub(crate) readings: MonitorReadings,
     pub(crate) response_samples: ResponseSamples,
+    pub(crate) objective_figures: super::handle::FigureCache,
     /// The failures that system incidents must report. Usually empty.
     pub(crate) unreported: super::StatusCache<vigilmon_common::decide::Unreported>,
     pub(crate) heartbeat_statuses: HeartbeatStatuses,
@@ -479,6 +480,7 @@ fn new_state(
         statuses: MonitorStatuses::default(),
         readings: MonitorReadings::default(),
         response_samples: ResponseSamples::default(),
+        objective_figures: Default::default(),
         remarks: Default::default(),
         unreported: Default::default(),
         heartbeat_statuses: HeartbeatStatuses::default(),

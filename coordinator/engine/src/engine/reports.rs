@@ -17,12 +17,10 @@ use vigilmon_common::report::{
 
 use super::command::{Actor, CommandError, Object, not_found};
 use super::directory::Directory;
-use super::handle::Handle;
+use super::handle::{BATCH, Handle};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
-/// How many monitors are computed while the uptime log is locked against the owners.
-const BATCH: usize = 200;
 
 /// Everything that a report depends on. The result is discarded if this changes before its commit.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -153,6 +153,7 @@ async fn start_tasks(
         partial_warnings,
         disruptions,
         removals,
+        objectives,
     }: Loaded,
     options: Options,
     constants: Constants,
@@ -189,6 +190,11 @@ async fn start_tasks(
             .directory
             .write()
             .set_shift_notices(id, Some(notices));
+    }
+    for objective in objectives {
+        if let Some(project) = projects.find(objective.project) {
+            project.directory.write().put_objective(objective);
+        }
     }
     for record in removals {
         if let Some(project) = projects.find(record.project) {

@@ -141,6 +141,7 @@ const EDITOR_RPCS: &str = "
     IncidentService/Acknowledge IncidentService/Resolve IncidentService/Comment IncidentService/Exclude
     MonitorService/CreateMonitor MonitorService/UpdateMonitor MonitorService/DeleteMonitor
     MonitorService/Pause MonitorService/Resume MonitorService/Check
+    ObjectiveService/CreateObjective ObjectiveService/UpdateObjective ObjectiveService/DeleteObjective
     RouteService/CreateRoute RouteService/UpdateRoute RouteService/DeleteRoute
     SilenceService/CreateSilence SilenceService/UpdateSilence SilenceService/DeleteSilence
     StatusPageService/CreateStatusPage StatusPageService/UpdateStatusPage StatusPageService/DeleteStatusPage
@@ -165,6 +166,7 @@ const VIEWER_RPCS: &str = "
     HeartbeatService/ListPings HeartbeatService/GetPingBody
     IncidentService/ListIncidents IncidentService/GetIncident IncidentService/Explain
     MonitorService/ListMonitors MonitorService/GetMonitor MonitorService/GetState
+    ObjectiveService/ListObjectives ObjectiveService/GetObjective
     ProjectService/ListProjects ProjectService/GetProject
     ResultService/ListResults ResultService/GetUptime ResultService/GetResponseTimes
     ResultService/SimulatePolicy

@@ -5,8 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
 use vigilmon_common::heartbeat::Disruptions;
-use vigilmon_common::id::{ChannelId, Epoch, MonitorId, ProjectId, StatusPageId};
+use vigilmon_common::id::{ChannelId, Epoch, MonitorId, ObjectiveId, ProjectId, StatusPageId};
 use vigilmon_common::maintenance::LogChange;
+use vigilmon_common::objective::Objective;
 use vigilmon_common::report::ChannelReport;
 use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::status_page::notice::PageDetails;
@@ -34,6 +35,7 @@ struct Inner {
     disruptions: BTreeMap<MonitorId, Disruptions>,
     page_details: BTreeMap<StatusPageId, PageDetails>,
     removals: BTreeMap<ObjectId, Arc<Removal>>,
+    objectives: BTreeMap<ObjectiveId, Objective>,
     pending: BTreeMap<PendingId, HistoryRecord>,
 }
 
@@ -48,6 +50,7 @@ impl MemoryState {
                 shift_notices: BTreeMap::new(),
                 partial_warnings: BTreeMap::new(),
                 disruptions: BTreeMap::new(),
+                objectives: BTreeMap::new(),
                 page_details: BTreeMap::new(),
                 removals: BTreeMap::new(),
                 pending: BTreeMap::new(),
@@ -84,6 +87,7 @@ impl StateStore for MemoryState {
             .values()
             .map(|it| Removal::clone(it))
             .collect();
+        loaded.objectives = self.inner().objectives.values().cloned().collect();
         Ok(loaded)
     }
 
@@ -113,6 +117,8 @@ impl StateStore for MemoryState {
                 .cloned()
                 .map(Change::PutRemoval),
         );
+        let objectives = self.inner().objectives.clone().into_values();
+        changes.extend(objectives.map(Box::new).map(Change::PutObjective));
         let writes = Writes::new(changes, &Plain).numbered(commit);
         let all = std::iter::once(first_write(epoch)).chain(writes);
         Ok(all.filter_map(|(key, value)| Some((key, value?))).collect())
@@ -300,6 +306,8 @@ impl Inner {
             Change::PutShiftNotices(id, it) => drop(self.shift_notices.insert(id, *it)),
             Change::RemoveShiftNotices(id) => drop(self.shift_notices.remove(&id)),
             Change::PutRoute(route) => drop(state.routes.insert(route.id, *route)),
+            Change::PutObjective(it) => drop(self.objectives.insert(it.id, *it)),
+            Change::RemoveObjective(id) => drop(self.objectives.remove(&id)),
             Change::PutSilence(s) => drop(state.silences.insert(s.id, *s)),
             Change::RemoveSilence(id) => drop(state.silences.remove(&id)),
             Change::Maintenance(LogChange::Put(it)) => drop(state.maintenance.insert(it.key(), it)),

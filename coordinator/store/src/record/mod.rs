@@ -24,6 +24,7 @@ mod mailing;
 mod maintenance;
 mod mark;
 mod monitor;
+mod objective;
 mod outbox;
 mod packs;
 pub(super) mod pings;

@@ -14,6 +14,7 @@ use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId, ProjectId, St
 use vigilmon_common::identity::{self, MONITOR_SHARDS};
 use vigilmon_common::maintenance::{LogChange, Record};
 use vigilmon_common::monitor::Monitor;
+use vigilmon_common::objective::Objective;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::report::ChannelReport;
@@ -82,10 +83,11 @@ enum Table {
     Disruptions = 35,
     AddressWarning = 36,
     Removal = 37,
+    Objective = 38,
 }
 
 impl Table {
-    const ALL: [Self; 37] = [
+    const ALL: [Self; 38] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -123,6 +125,7 @@ impl Table {
         Self::Disruptions,
         Self::AddressWarning,
         Self::Removal,
+        Self::Objective,
     ];
 
     const fn of_warning(kind: PartialFailure) -> Self {
@@ -320,6 +323,8 @@ impl Writes {
             }
             Change::PutRoute(r) => self.put(fleet(Route, r.id.as_bytes()), &*r),
             Change::RemoveRoute(id) => self.remove(fleet(Route, id.as_bytes())),
+            Change::PutObjective(it) => self.put(fleet(Table::Objective, it.id.as_bytes()), &*it),
+            Change::RemoveObjective(id) => self.remove(fleet(Table::Objective, id.as_bytes())),
             Change::PutSilence(s) => self.put(fleet(Silence, s.id.as_bytes()), &*s),
             Change::RemoveSilence(id) => self.remove(fleet(Silence, id.as_bytes())),
             Change::Maintenance(LogChange::Put(it)) => {
@@ -694,16 +699,21 @@ fn read_by_rotation<T: Stored>(
 pub(crate) fn read_page_details(
     entries: &[Entry],
 ) -> Result<BTreeMap<StatusPageId, PageDetails>, StoreError> {
-    let prefix = fleet(Table::PageDetails, &[]);
-    let details = entries.iter().filter(|(key, _)| key.starts_with(&prefix));
-    details
-        .map(|(_, value)| read_record::<(StatusPageId, PageDetails)>(value))
-        .collect()
+    read_table(Table::PageDetails, entries).map(BTreeMap::from_iter)
 }
 
 /// Decodes the records of removed objects among a tree's entries.
 pub(crate) fn read_removals(entries: &[Entry]) -> Result<Vec<Removal>, StoreError> {
-    let prefix = fleet(Table::Removal, &[]);
+    read_table(Table::Removal, entries)
+}
+
+/// Decodes the objectives among a tree's entries.
+pub(crate) fn read_objectives(entries: &[Entry]) -> Result<Vec<Objective>, StoreError> {
+    read_table(Table::Objective, entries)
+}
+
+fn read_table<T: Stored>(table: Table, entries: &[Entry]) -> Result<Vec<T>, StoreError> {
+    let prefix = fleet(table, &[]);
     let records = entries.iter().filter(|(key, _)| key.starts_with(&prefix));
     records.map(|(_, value)| read_record(value)).collect()
 }
@@ -874,8 +884,9 @@ fn load_entry(
         Table::Link => state
             .accounts
             .apply(AccountChange::PutLink(read_record(value)?)),
-        // Only validated here. See `read_removals`.
+        // These two are only validated here. See `read_table`.
         Table::Removal => drop(read_record::<Removal>(value)?),
+        Table::Objective => drop(read_record::<Objective>(value)?),
         Table::Pending => {}
     }
     Ok(())

@@ -21,7 +21,7 @@ use crate::undo::{
     ObjectKind, Removal, Removed, Version,
 };
 
-const KINDS: [(ObjectKind, pb::ObjectKind); 7] = [
+const KINDS: [(ObjectKind, pb::ObjectKind); 8] = [
     (ObjectKind::Monitor, pb::ObjectKind::Monitor),
     (ObjectKind::Heartbeat, pb::ObjectKind::Heartbeat),
     (ObjectKind::Channel, pb::ObjectKind::Channel),
@@ -29,6 +29,7 @@ const KINDS: [(ObjectKind, pb::ObjectKind); 7] = [
     (ObjectKind::StatusPage, pb::ObjectKind::StatusPage),
     (ObjectKind::Silence, pb::ObjectKind::Silence),
     (ObjectKind::Maintenance, pb::ObjectKind::Maintenance),
+    (ObjectKind::Objective, pb::ObjectKind::Objective),
 ];
 
 fn kind_field(kind: ObjectKind) -> i32 {
@@ -73,6 +74,7 @@ fn version_message(version: &Version, seal: &dyn Seal) -> pb::Version {
             encode(&**page)
         }
         Version::Silence(it) => encode(&**it),
+        Version::Objective(it) => encode(&**it),
     };
     pb::Version {
         record: record.into(),
@@ -104,6 +106,7 @@ fn read_version(m: &pb::Version, seal: &dyn Seal) -> Result<Version, Invalid> {
             let (_, details): (StatusPageId, _) = decode(&m.details)?;
             Version::StatusPage(Box::new(decode(&m.record)?), Box::new(details))
         }
+        ObjectKind::Objective => Version::Objective(Box::new(decode(&m.record)?)),
         ObjectKind::Silence | ObjectKind::Maintenance => {
             Version::Silence(Box::new(decode(&m.record)?))
         }

@@ -129,7 +129,10 @@ fn the_series_and_the_panels_match_the_state_of_each_monitor() {
     let expected = ["", "/eu", "/us"].map(|region| format!("{SHOP}{region}"));
     assert!(selected.keys().eq(&expected), "{selected:?}");
 
+    cli.ok(&["heartbeat", "edit", "backup", "--label", "team=db"]);
+    cli.ok(&["objective", "add", "db", "--label=team=db", "--target=99"]);
     let page = assert_promtool_accepts_the_page(&cluster.nodes[1], token.trim());
+    assert_eq!(page.matches(r#"objective="db""#).count(), 4, "{page}");
     for secret in ["127.0.0.1", "hunter2", ping_token] {
         assert!(!page.contains(secret), "{secret} in {page}");
     }
@@ -172,7 +175,7 @@ fn assert_promtool_accepts_the_page(coordinator: &Up, token: &str) -> String {
         format!("Bearer {token}"),
     );
     let page = background::ask(http::Method::GET, &url, &[("authorization", &bearer)]).unwrap();
-    assert_eq!(page.body.matches("# TYPE ").count(), 6, "{page:?}");
+    assert_eq!(page.body.matches("# TYPE ").count(), 11, "{page:?}");
     let file = coordinator.folder().join("metrics.txt");
     fs::write(&file, &page.body).unwrap();
     let mut promtool = Plan::new("promtool").args(["check", "metrics"]).command();

@@ -97,6 +97,7 @@ impl Selector {
             directory.find_watched(name).map(|(id, _)| *id.as_bytes()),
             directory.channel(name).map(|it| *it.id.as_bytes()),
             directory.route(name).map(|it| *it.id.as_bytes()),
+            directory.objective(name).map(|it| *it.id.as_bytes()),
             directory.status_page(name).map(|it| *it.page.id.as_bytes()),
         ];
         Self {

@@ -13,6 +13,7 @@ use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, StoredValue};
 use vigilmon_common::notify::service::URL;
+use vigilmon_common::objective::Objective;
 use vigilmon_common::plural::counted;
 use vigilmon_common::references::existing;
 use vigilmon_common::silence::Silence;
@@ -21,6 +22,7 @@ use vigilmon_engine::engine::CompactConfiguration;
 use vigilmon_proto::convert::channel::{channel_to_wire, report_to_wire, route_to_wire};
 use vigilmon_proto::convert::heartbeat::heartbeat_to_wire;
 use vigilmon_proto::convert::monitor::monitor_to_wire;
+use vigilmon_proto::convert::objective::objective_to_wire;
 use vigilmon_proto::convert::silence::definition_to_wire;
 use vigilmon_proto::convert::spec::kind_to_wire;
 use vigilmon_proto::convert::status_page::status_page_to_wire;
@@ -33,6 +35,7 @@ use crate::api::{Result, error};
 
 pub(super) struct Export<'a> {
     pub(super) current: &'a CompactConfiguration,
+    pub(super) objectives: &'a [Objective],
     pub(super) project: &'a str,
     pub(super) now: Time,
     /// Decrypts channel secrets. Without it, all secrets are redacted.
@@ -57,6 +60,7 @@ impl Export<'_> {
         self.routes(&mut parts);
         self.status_pages(&mut parts);
         self.silences(&mut parts);
+        self.objectives(&mut parts);
         let channels = self.current.channels.values();
         Ok(PartStream {
             parts: Some(parts),
@@ -140,6 +144,15 @@ impl Export<'_> {
                 wire.response_times = Some(details.response_times);
             }
             parts.part_for(&wire).status_pages.push(wire);
+        }
+    }
+
+    fn objectives(&self, parts: &mut Parts) {
+        let mut objectives = Vec::from_iter(self.objectives);
+        objectives.sort_by_key(|it| &it.name);
+        for objective in objectives {
+            let wire = objective_to_wire(objective, self.project);
+            parts.part_for(&wire).objectives.push(wire);
         }
     }
 

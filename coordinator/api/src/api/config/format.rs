@@ -12,13 +12,15 @@ use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::objective::Objective;
 use vigilmon_common::report::ReportSettings;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::{Logo, StatusPage};
 use vigilmon_common::{dependency, duration, heartbeat, monitor};
-use vigilmon_engine::engine::{CompactConfiguration, CompactPlan, Object, Save};
+use vigilmon_engine::engine::{CompactConfiguration, CompactPlan, Object, PlanExtras, Save};
 use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire, service_from_wire};
+use vigilmon_proto::convert::objective::objective_to_wire;
 use vigilmon_proto::convert::status_page::status_page_to_wire;
 use vigilmon_proto::v1;
 use vigilmon_store::undo::{ObjectKind, Removal, Version};
@@ -82,6 +84,7 @@ impl ChangeList {
     pub(super) fn steps(
         mut self,
         plan: &CompactPlan,
+        extras: &PlanExtras,
         open: &[Arc<Incident>],
     ) -> Vec<v1::ConfigStep> {
         let mut steps = Vec::new();
@@ -170,6 +173,10 @@ impl ChangeList {
                 ..step(Object::Silence, &save.now.name(), save, changes)
             });
         }
+        for save in &extras.objectives {
+            let changes = self.changes(save, |_, it| objective_fields(it));
+            steps.push(step(Object::Objective, &save.now.name, save, changes));
+        }
         steps
     }
 
@@ -206,6 +213,7 @@ impl ChangeList {
                 [self.status_page(page), detail_fields(details)].concat()
             }
             Version::Silence(it) => self.silence(it),
+            Version::Objective(it) => objective_fields(it),
         }
     }
 
@@ -341,7 +349,6 @@ impl ChangeList {
     fn silence(&self, silence: &Silence) -> Vec<Field> {
         let list = |words: Vec<String>| words.join(",");
         let monitors = silence.monitors.iter().map(ToString::to_string);
-        let labels = silence.labels.iter().map(|(k, v)| format!("{k}={v}"));
         let severity = silence.severity.iter().map(ToString::to_string);
         let channels = silence.channels.iter().map(|id| self.name(*id));
         let schedule = silence.schedule_draft();
@@ -349,7 +356,7 @@ impl ChangeList {
             Field::new("type", silence.kind()),
             Field::new("state", silence.ended_at.map_or("scheduled", |_| "ended")),
             Field::new("monitor", list(monitors.collect())),
-            Field::new("labels", list(labels.collect())),
+            Field::new("labels", label_list(&silence.labels)),
             Field::new("severity", list(severity.collect())),
             Field::new("channel", list(channels.collect())),
             Field::new("at", schedule.at),
@@ -371,7 +378,6 @@ impl ChangeList {
         let list = |words: Vec<String>| words.join(",");
         let severity = route.severity.iter().map(ToString::to_string).collect();
         let scope = route.scopes.iter().map(ToString::to_string).collect();
-        let labels = route.labels.iter().map(|(k, v)| format!("{k}={v}"));
         let then = route.then.iter().zip(&wire.then);
         let then = then.map(|(step, wire)| {
             let after = duration::format(step.after);
@@ -379,7 +385,7 @@ impl ChangeList {
         });
         vec![
             Field::new("match.severity", list(severity)),
-            Field::new("match.labels", list(labels.collect())),
+            Field::new("match.labels", label_list(&route.labels)),
             Field::new("match.monitor", list(wire.monitors)),
             Field::new("match.event", list(wire.events)),
             Field::new("match.scope", list(scope)),
@@ -412,6 +418,21 @@ fn notify_shifts(is_enabled: bool) -> Field {
     Field::new("rotation.notify_shifts", is_enabled.to_string())
 }
 
+fn objective_fields(objective: &Objective) -> Vec<Field> {
+    let wire = objective_to_wire(objective, "");
+    vec![
+        Field::new("labels", label_list(&objective.labels)),
+        Field::new("target", wire.target),
+        Field::new("window", wire.window),
+        Field::new("tz", wire.time_zone),
+    ]
+}
+
+fn label_list(labels: &BTreeMap<String, String>) -> String {
+    let pairs = labels.iter().map(|(key, value)| format!("{key}={value}"));
+    Vec::from_iter(pairs).join(",")
+}
+
 fn detail_fields(details: &PageDetails) -> Vec<Field> {
     vec![
         Field::new("website", details.website.clone()),
@@ -425,13 +446,7 @@ fn detail_fields(details: &PageDetails) -> Vec<Field> {
 
 fn report_fields(report: Option<&ReportSettings>) -> Vec<Field> {
     let text = |of: fn(&ReportSettings) -> String| report.map(of).unwrap_or_default();
-    let labels = text(|it| {
-        let pairs = it
-            .labels
-            .iter()
-            .map(|(key, value)| format!("{key}={value}"));
-        pairs.collect::<Vec<_>>().join(",")
-    });
+    let labels = text(|it| label_list(&it.labels));
     let target = text(|it| {
         it.target
             .map(|target| target.to_string())

@@ -47,7 +47,7 @@ async fn plan_and_apply(
         Err(problems) => return Err(problems.into()),
     };
     let mut response = v1::ReassignRegionResponse {
-        steps: plan_steps(ctx, &current, &plan),
+        steps: plan_steps(ctx, &current, &plan, &Default::default()),
         unchanged: count(plan.unchanged),
         ..Default::default()
     };

@@ -9,7 +9,6 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::name_list;
 use vigilmon_common::shell::shell_word;
-use vigilmon_engine::engine::CompactConfiguration;
 use vigilmon_proto::v1;
 use vigilmon_store::undo::{
     Action, ChangeId, ChangeRecord, ChangedObject, EncodedVersion, ObjectKind, Restoration, Version,
@@ -18,7 +17,7 @@ use vigilmon_store::undo::{
 use self::definition::{Definition, Missing, Resolver};
 use super::request::Submitted;
 use super::{Prepared, Request, changes, plan_and_apply};
-use crate::api::{ApiError, Editor, Result, error, retry};
+use crate::api::{ApiError, Editor, Object, Result, error, names, retry};
 
 mod definition;
 
@@ -132,7 +131,7 @@ impl Reversal {
             .filter(|it| it.action == Action::Remove && !is_silence(it))
         {
             if present(object).is_none() {
-                restorations.extend(this.restoration(ctx, change, object, current)?);
+                restorations.extend(this.restoration(ctx, change, object)?);
             }
         }
         let watched = restorations
@@ -203,7 +202,6 @@ impl Reversal {
         ctx: &Editor,
         change: &ChangeRecord,
         object: &ChangedObject,
-        current: &CompactConfiguration,
     ) -> Result<Option<Restoration>> {
         let record = ctx.removal(&object.id);
         let object = label(object);
@@ -215,7 +213,7 @@ impl Reversal {
                     record.change
                 )
             }
-            Some(record) if is_taken(current, record.kind, &record.name) => {
+            Some(record) if is_taken(ctx, record.kind, &record.name) => {
                 format!("the name of {object} is in use (rename or remove the object that has it)")
             }
             Some(record) => {
@@ -285,6 +283,10 @@ impl Reversal {
                     .extend(password.map(|hash| (it.name.clone(), hash)));
                 others.status_pages.push(*it);
                 "status_pages"
+            }
+            Definition::Objective(it) => {
+                others.objectives.push(*it);
+                "objectives"
             }
             Definition::Silence => return,
         };
@@ -357,16 +359,15 @@ fn is_paused(version: &Version) -> bool {
     }
 }
 
-fn is_taken(current: &CompactConfiguration, kind: ObjectKind, name: &str) -> bool {
-    match kind {
-        ObjectKind::Channel => current.channel_named(name).is_some(),
-        ObjectKind::Route => current.routes.values().any(|it| it.name.as_str() == name),
-        ObjectKind::StatusPage => current
-            .status_pages
-            .values()
-            .any(|it| it.slug.as_str() == name),
-        _ => Name::parse(name).is_ok_and(|it| current.is_watched(&it)),
-    }
+fn is_taken(ctx: &Editor, kind: ObjectKind, name: &str) -> bool {
+    let object = match kind {
+        ObjectKind::Channel => Object::Channel,
+        ObjectKind::Route => Object::Route,
+        ObjectKind::StatusPage => Object::StatusPage,
+        ObjectKind::Objective => Object::Objective,
+        _ => Object::Monitor,
+    };
+    !names::in_use(ctx, object, name, "").is_empty()
 }
 
 /// The part of a step that an undo leaves to the user, with the command for it.

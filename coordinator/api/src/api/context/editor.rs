@@ -7,13 +7,14 @@ use tokio::sync::{OwnedMutexGuard, mpsc};
 use vigilmon_common::account::Email;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken};
-use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, RouteId, StatusPageId};
+use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, ObjectiveId, RouteId, StatusPageId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions, Route};
 use vigilmon_common::notify::route::RouteDraft;
+use vigilmon_common::objective::{Objective, ObjectiveDraft};
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::rotation::Override;
 use vigilmon_common::silence::{Silence, SilenceDraft, SilenceEdit};
@@ -122,6 +123,8 @@ impl Editor {
 
         save_route(draft: RouteDraft, replaces: Option<(RouteId, Option<u64>)>) -> Route;
         remove_route(reference: &str) -> ();
+        save_objective(draft: ObjectiveDraft, replaces: Option<(ObjectiveId, Option<u64>)>) -> Objective;
+        remove_objective(reference: &str, etag: Option<u64>) -> ();
         create_silence(draft: SilenceDraft) -> Silence;
         update_silence(reference: String, edit: SilenceEdit) -> Silence;
         remove_silence(reference: String) -> Silence;

@@ -22,11 +22,12 @@ use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::simulation::Report;
 use vigilmon_common::status_page::EntryStatus;
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::report::Month;
 use vigilmon_common::uptime::{CountedOutages, Span, Uptime};
 use vigilmon_engine::engine::{
     CommandError, CompactConfiguration, Directory, HeartbeatStatuses, IncidentPlace, MailingStatus,
-    MonitorHistory, MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit, StatusCache,
-    StreamPermit, Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
+    Measured, MonitorHistory, MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit,
+    StatusCache, StreamPermit, Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
 };
 use vigilmon_store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
 
@@ -111,6 +112,7 @@ impl Viewer {
 
     delegate! {
         pub async fn next_escalation(incident: &Incident) -> Option<(Time, Vec<ChannelId>)>;
+        pub async fn measure_objectives(month: Option<Month>) -> Result<Measured, CommandError>;
         pub async fn view(monitor: MonitorId) -> Result<View, CommandError>;
         pub async fn views(of: Option<&[MonitorId]>) -> Result<HashMap<MonitorId, View>, CommandError>;
         pub async fn recent_history(of: &[MonitorId]) -> Result<HashMap<MonitorId, MonitorHistory>, CommandError>;

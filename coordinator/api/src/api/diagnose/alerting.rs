@@ -12,6 +12,7 @@ use vigilmon_common::notify::rotation_gaps;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{OutboxEntry, RowState};
 use vigilmon_common::notify::unheard::{Unrouted, Watched, by_severity};
+use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::plural::counted;
 use vigilmon_common::rotation::Overrides;
 use vigilmon_common::shell::shell_word;
@@ -75,20 +76,9 @@ pub(super) fn channels(
         let remedy = format!("fix the cause, then enable it with `vigilmon channel edit {name}`");
         Some(finding("channels", FindingLevel::Fail, text, &remedy))
     });
-    let unknown_zones = all.values().filter_map(|channel| {
-        let zone = channel
-            .time_zone
-            .name()
-            .filter(|it| zones::get(it).is_none())?;
-        let text = format!(
-            "{} uses UTC, because the time zone `{zone}` is unknown",
-            channel.name
-        );
-        let name = shell_word(channel.name.as_str());
-        let remedy =
-            format!("update the tzdata package, or run `vigilmon channel edit {name} --tz ZONE`");
-        Some(finding("channels", FindingLevel::Warn, text, &remedy))
-    });
+    let unknown_zones = all
+        .values()
+        .filter_map(|it| unknown_zone("channels", "channel", &it.name, &it.time_zone));
     let failed = outbox
         .iter()
         .filter(|entry| entry.state == RowState::Pending && entry.first_failed_at.is_some());
@@ -117,6 +107,21 @@ pub(super) fn channels(
             .collect(),
         format!("{}, none disabled", counted(all.len(), "channel")),
     )
+}
+
+/// Warns about the objectives whose months do not start at the configured time.
+pub(super) fn objectives(directory: &Directory) -> impl Iterator<Item = Finding> {
+    let all = directory.objectives().values();
+    all.filter_map(|it| unknown_zone("reports", "objective", &it.name, &it.zone))
+}
+
+fn unknown_zone(check: &str, command: &str, name: &Name, zone: &Zone) -> Option<Finding> {
+    let zone = zone.name().filter(|it| zones::get(it).is_none())?;
+    let text = format!("{name} uses UTC, because the time zone `{zone}` is unknown");
+    let name = shell_word(name.as_str());
+    let remedy =
+        format!("update the tzdata package, or run `vigilmon {command} edit {name} --tz ZONE`");
+    Some(finding(check, FindingLevel::Warn, text, &remedy))
 }
 
 /// Warns about a loopback public URL, because people read notifications on other devices.

@@ -1,4 +1,4 @@
-//! Decides which series a monitor or heartbeat has, and encodes them.
+//! Decides which series a monitor, heartbeat or objective has, and encodes them.
 //!
 //! A value that is not being measured has no series, so that it cannot fire an alert. Only names,
 //! regions and statuses become labels, because a target can contain a secret.
@@ -10,15 +10,24 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue};
 use prometheus_client::metrics::MetricType;
 use vigilmon_common::decide::Status;
 use vigilmon_common::heartbeat::HeartbeatStatus;
+use vigilmon_common::objective::{Figures, Objective};
+use vigilmon_proto::convert::objective::figures_to_wire;
 use vigilmon_proto::convert::span;
 use vigilmon_proto::v1;
 
-/// The names and states of a project's monitors and heartbeats, which share one namespace.
-#[derive(Debug)]
+/// The periods of `vigilmon_monitor_uptime_ratio`.
+const UPTIME_WINDOWS: [&str; 2] = ["24h", "30d"];
+
+/// The names and states of a project's monitors and heartbeats, which share one namespace, and its
+/// objectives.
+#[derive(Debug, Default)]
 pub(super) struct Series {
     pub(super) project: String,
     pub(super) monitors: Vec<(String, v1::MonitorState)>,
     pub(super) heartbeats: Vec<(String, v1::HeartbeatState)>,
+    /// Of the monitors and heartbeats that are not paused.
+    pub(super) uptimes: Vec<(String, Vec<v1::RecentUptime>)>,
+    pub(super) objectives: Vec<(Objective, Figures)>,
 }
 
 /// The monitor's name, an optional additional label, and the value.
@@ -74,11 +83,91 @@ impl Collector for Series {
                 let seconds = time.seconds as f64 + f64::from(time.nanos) / 1e9;
                 Some((name.as_str(), None, seconds))
             }),
-        )
+        )?;
+        self.encode_gauge(
+            &mut encoder,
+            "vigilmon_monitor_uptime_ratio",
+            "Uptime of the monitor or heartbeat in the window.",
+            self.uptimes(),
+        )?;
+        self.encode_objectives(&mut encoder)
     }
 }
 
 impl Series {
+    /// An item without a state was deleted while its page was being read.
+    pub(super) fn add_monitor(&mut self, monitor: v1::Monitor) {
+        let Some(state) = monitor.state else { return };
+        if state.status() != v1::MonitorStatus::Paused {
+            self.uptimes.push((monitor.name.clone(), monitor.uptime));
+        }
+        self.monitors.push((monitor.name, state));
+    }
+
+    pub(super) fn add_heartbeat(&mut self, heartbeat: v1::Heartbeat) {
+        let Some(state) = heartbeat.state else { return };
+        if state.status() != v1::HeartbeatStatus::Paused {
+            self.uptimes
+                .push((heartbeat.name.clone(), heartbeat.uptime));
+        }
+        self.heartbeats.push((heartbeat.name, state));
+    }
+
+    fn uptimes(&self) -> impl Iterator<Item = Sample<'_, f64>> {
+        self.uptimes.iter().flat_map(|(name, recent)| {
+            let windows = recent
+                .iter()
+                .filter(|it| UPTIME_WINDOWS.contains(&it.span.as_str()));
+            windows.filter_map(move |it| {
+                // Dividing whole hundredths avoids values such as 0.9990000000000001.
+                let ratio = (it.uptime_percent? * 100.0).round() / 10_000.0;
+                Some((name.as_str(), Some(("window", it.span.as_str())), ratio))
+            })
+        })
+    }
+
+    fn encode_objectives(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        type Value = fn(&Objective, &Figures) -> Option<f64>;
+        let gauges: [(&str, &str, Value); 4] = [
+            (
+                "vigilmon_objective_target_ratio",
+                "Uptime target of the objective.",
+                |objective, _| Some(objective.target.ratio()),
+            ),
+            (
+                "vigilmon_objective_uptime_ratio",
+                "Uptime of the objective in its window.",
+                |_, Figures { uptime, budget, .. }| {
+                    budget
+                        .map(|_| (uptime.observed - uptime.down).div_duration_f64(uptime.observed))
+                },
+            ),
+            (
+                "vigilmon_objective_budget_seconds",
+                "Downtime that the objective allows in its window.",
+                |_, figures| figures_to_wire(figures).budget_seconds,
+            ),
+            (
+                "vigilmon_objective_budget_remaining_seconds",
+                "Error budget minus the downtime, which can be negative.",
+                |_, figures| figures_to_wire(figures).budget_remaining_seconds,
+            ),
+        ];
+        for (name, help, value) in gauges {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            for (objective, figures) in &self.objectives {
+                let labels = [
+                    ("project", &*self.project),
+                    ("objective", objective.name.as_str()),
+                ];
+                if let Some(value) = value(objective, figures) {
+                    family.encode_family(&labels)?.encode_gauge(&value)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
     fn statuses(&self) -> impl Iterator<Item = Sample<'_, i64>> {
         let monitors = self.monitors.iter().flat_map(|(name, state)| {
             Status::ALL.map(|status| (name, status.as_str(), state.status() == status.into()))
@@ -190,6 +279,7 @@ mod tests {
                 heartbeat("job", v1::HeartbeatStatus::Late),
                 heartbeat("off", v1::HeartbeatStatus::Paused),
             ],
+            ..Series::default()
         });
         let samples = text.lines().filter(|line| !line.starts_with('#'));
         let (other_statuses, samples): (Vec<_>, Vec<_>) =
@@ -216,7 +306,7 @@ mod tests {
         let text = encode(Series {
             project: "p".to_owned(),
             monitors: vec![monitor("a\"b\\c\n東京", v1::MonitorStatus::Up)],
-            heartbeats: Vec::new(),
+            ..Series::default()
         });
         assert!(text.contains(r#"monitor="a\"b\\c\n東京","#), "{text}");
     }

@@ -23,7 +23,7 @@ impl Collection {
 
 /// In the order of the reference page. The last one has all remaining paths.
 #[rustfmt::skip]
-pub(super) static COLLECTIONS: [Collection; 15] = [
+pub(super) static COLLECTIONS: [Collection; 16] = [
     Collection { name: "monitors", title: "Monitors", other_segments: &["checks", "uptime", "metrics"], example: Some("shop"),
         description: "A monitor checks a target at regular intervals from one or more regions." },
     Collection { name: "heartbeats", title: "Heartbeats", other_segments: &["ping-key"], example: Some("nightly-backup"),
@@ -34,6 +34,8 @@ pub(super) static COLLECTIONS: [Collection; 15] = [
         description: "A channel is a destination for notifications, such as a webhook or a list of email recipients." },
     Collection { name: "routes", title: "Routes", other_segments: &[], example: Some("critical"),
         description: "A route selects the channels that are notified of an incident." },
+    Collection { name: "objectives", title: "Objectives", other_segments: &[], example: Some("web"),
+        description: "An objective reports the uptime and the error budget of a service that has several monitors." },
     Collection { name: "silences", title: "Silences", other_segments: &[], example: None,
         description: "A silence or a maintenance window holds notifications. Incidents still open and close as usual. A maintenance window is also excluded from uptime and shown on status pages." },
     Collection { name: "status-pages", title: "Status pages", other_segments: &[], example: Some("public"),

@@ -20,6 +20,8 @@ pub(super) fn body(operation_id: &str) -> Option<Value> {
         }
         "updateChannel" => json!({"time_zone": "Europe/Berlin"}),
         "createOverride" => json!({"to": ["ops"], "duration_seconds": 86400}),
+        "createObjective" => json!({"name": "web", "labels": {"team": "web"}, "target": "99.9"}),
+        "updateObjective" => json!({"window": "month", "time_zone": "Europe/Berlin"}),
         "createRoute" => json!({"name": "critical", "severities": ["critical"], "to": ["ops"]}),
         "updateRoute" => json!({"remind_seconds": 3600}),
         "createSilence" => json!({

@@ -1,4 +1,4 @@
-//! Creates the demo's monitors, heartbeat, inbox channel and status page.
+//! Creates the demo's monitors, heartbeat, inbox channel, status page and objective.
 //!
 //! Every start creates what is missing. A resource that cannot be created, for example because its
 //! name is taken, is skipped with a warning.
@@ -12,6 +12,7 @@ use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::ChannelKind;
+use vigilmon_common::objective::ObjectiveDraft;
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 use vigilmon_coordinator::app::App;
 use vigilmon_coordinator::demo::job::DemoJob;
@@ -24,6 +25,7 @@ mod monitors;
 
 const CHANNEL: &str = "demo-inbox";
 const HEARTBEAT: &str = "demo-job";
+const OBJECTIVE: &str = "demo-site";
 /// The job runs more than twice as often, so a single failed run does not open an incident.
 const PING_INTERVAL: Duration = Duration::from_secs(10);
 /// The second name is used if the first is taken or conflicts with the public URL.
@@ -60,6 +62,7 @@ pub(super) async fn prepare(app: &App, demo: &Demo) -> anyhow::Result<Option<Dem
     if let Some(page) = or_warn("status page", status_page(demo, &entries).await) {
         demo.status_page.get_or_init(|| page.id);
     }
+    or_warn("objective", objective(demo).await);
     let Some(heartbeat) = heartbeat else {
         return Ok(None);
     };
@@ -99,6 +102,25 @@ async fn heartbeat(demo: &Demo) -> Result<Arc<Heartbeat>, CommandError> {
     demo.engine
         .create_heartbeat(Actor::coordinator(), draft, token)
         .await
+}
+
+/// Covers the monitors that fail with the demo site. A month has a budget from its first minute.
+async fn objective(demo: &Demo) -> Result<(), CommandError> {
+    let draft = ObjectiveDraft {
+        name: OBJECTIVE.to_owned(),
+        labels: monitors::labels("web"),
+        target: "99.9".to_owned(),
+        window: "month".to_owned(),
+        ..ObjectiveDraft::default()
+    };
+    match demo
+        .engine
+        .save_objective(Actor::coordinator(), draft, None)
+        .await
+    {
+        Ok(_) | Err(CommandError::Exists { .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
 }
 
 /// Finds or creates the status page. A page that shows none of `entries` belongs to the user.

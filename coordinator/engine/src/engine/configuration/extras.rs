@@ -1,9 +1,12 @@
-//! The input of a plan that the released types cannot hold.
+//! The parts of a plan and of its input that the released types cannot hold.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::objective::Objective;
 use vigilmon_store::undo::{ObjectKind, Removed, Restoration};
+
+use super::Save;
 
 /// Pass the same value to planning and to applying.
 #[doc(hidden)]
@@ -15,6 +18,8 @@ pub struct PlanExtras {
     pub removals: BTreeSet<MonitorId>,
     /// The labels that the removal records keep. Empty if the removals are explicit.
     pub pruned_by: BTreeMap<String, String>,
+    /// The result of [`Self::plan_objectives`].
+    pub objectives: Vec<Save<Objective>>,
     restorations: BTreeMap<ObjectKind, BTreeMap<String, Restoration>>,
 }
 

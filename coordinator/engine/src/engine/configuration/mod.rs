@@ -31,6 +31,7 @@ use vigilmon_store::RegionRecord;
 use super::directory::Directory;
 
 mod extras;
+mod objectives;
 mod plan;
 mod released;
 
@@ -416,6 +417,9 @@ impl Directory {
         }
         for one in self.status_pages().values() {
             enter(b's', one.page.id.as_bytes(), one.page.version);
+        }
+        for one in self.objectives().values() {
+            enter(b'o', one.id.as_bytes(), one.version);
         }
         // Silences have no version. The sort makes the result independent of the creation order.
         let mut silences: Vec<&Silence> = self.silences().iter().collect();

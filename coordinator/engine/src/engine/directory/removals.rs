@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use vigilmon_common::id::{ChannelId, MonitorId, RouteId, StatusPageId};
+use vigilmon_common::id::{ChannelId, MonitorId, ObjectiveId, RouteId, StatusPageId};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::references::Updates;
@@ -126,6 +126,10 @@ impl Directory {
                 let page = &self.status_pages().get(&StatusPageId::from_bytes(id))?.page;
                 let details = self.page_details(page.id).without_posts();
                 Version::StatusPage(Box::new(page.clone()), Box::new(details))
+            }
+            ObjectKind::Objective => {
+                let objective = self.objectives.get(&ObjectiveId::from_bytes(id))?;
+                Version::Objective(Box::new(objective.clone()))
             }
             ObjectKind::Silence | ObjectKind::Maintenance => {
                 let silence = self.silences.iter().find(|it| *it.id.as_bytes() == id)?;

@@ -19,7 +19,7 @@ use super::recorder::RemovalUpdates;
 use super::references::reference_changes;
 use super::restorations::Restorations;
 use super::shift_notices::notify_shifts_change;
-use super::{Changes, Failure, ProjectFleet};
+use super::{Changes, Failure, ProjectFleet, objectives};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object};
 use crate::engine::configuration::{CompactPlan, PlanExtras, Save};
@@ -45,7 +45,7 @@ impl ProjectFleet<'_> {
             }
             .into());
         }
-        if plan.is_empty() {
+        if plan.is_empty() && extras.objectives.is_empty() {
             return Ok(());
         }
         for save in &plan.regions {
@@ -93,12 +93,16 @@ impl ProjectFleet<'_> {
         let reports = self.planned_reports(&plan, now);
         let report_changes = reports.clone().into_iter();
         let mut recorder = self.recorder(by);
-        self.record_saves(&mut recorder, &plan, &reports);
+        self.record_saves(&mut recorder, &plan, &extras, &reports);
         self.record_removals(&mut recorder, &plan, &extras, states);
         let restored = extras.restorations().map(|it| it.record.id);
         let (record, removals) = self.finish(recorder, restored.collect());
         let identities = self.restored_identities(&plan, &extras);
+        let objectives = each(&extras.objectives, |save| {
+            objectives::save_changes(by, save, audit_detail(&plan), began).into()
+        });
         let changes = plan_changes(by, &plan, began)
+            .chain(objectives)
             .chain(report_changes.map(|(id, it)| report_change(id, it)))
             .chain(spans)
             .chain(restorations.changes(&plan))
@@ -231,6 +235,9 @@ impl ProjectFleet<'_> {
         for save in &plan.routes {
             directory.put_route(save.now.clone());
         }
+        for save in &restorations.extras.objectives {
+            directory.put_objective(save.now.clone());
+        }
         for save in &plan.status_pages {
             directory.put_status_page(save.now.clone());
         }
@@ -266,7 +273,7 @@ impl ProjectFleet<'_> {
 
 /// The plan's store changes, each object with its audit entries.
 pub(crate) fn plan_changes<'a>(by: &'a Actor, plan: &'a CompactPlan, now: Time) -> Changes<'a> {
-    let detail = plan.audit_detail.as_deref().unwrap_or("apply");
+    let detail = audit_detail(plan);
     let audited = move |change: Change, kind: &str, action: &str, id: String, name: &str| {
         let (action, object) = (format!("{kind}.{action}"), format!("{kind} {id}"));
         vec![
@@ -345,6 +352,10 @@ pub(crate) fn plan_changes<'a>(by: &'a Actor, plan: &'a CompactPlan, now: Time) 
     Box::new(lists.into_iter().flatten())
 }
 
+fn audit_detail(plan: &CompactPlan) -> &str {
+    plan.audit_detail.as_deref().unwrap_or("apply")
+}
+
 fn each<'a, T: Sync>(
     objects: &'a [T],
     changes: impl Fn(&T) -> Vec<Change> + Send + 'a,
@@ -352,7 +363,7 @@ fn each<'a, T: Sync>(
     Box::new(objects.iter().flat_map(changes))
 }
 
-fn action<T>(save: &Save<T>) -> &'static str {
+pub(super) fn action<T>(save: &Save<T>) -> &'static str {
     if save.former.is_some() {
         "update"
     } else {

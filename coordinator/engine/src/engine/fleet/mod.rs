@@ -44,6 +44,7 @@ mod heartbeats;
 mod mailings;
 mod maintenance;
 mod monitors;
+mod objectives;
 mod overload;
 mod own_downtime;
 mod ping_urls;

@@ -118,6 +118,7 @@ impl ProjectFleet<'_> {
             (directory.routes().len(), "route"),
             (directory.silences().len(), "silence"),
             (directory.status_pages().len(), "status page"),
+            (directory.objectives().len(), "objective"),
             (directory.regions().len(), "region"),
             (members, "member"),
             (
@@ -185,6 +186,8 @@ fn deletions(directory: &Directory) -> Vec<Change> {
             .map(|it| Change::DeleteRemoval(it.id)),
     );
     changes.extend(directory.routes().keys().map(|id| Change::RemoveRoute(*id)));
+    let objectives = directory.objectives().keys();
+    changes.extend(objectives.copied().map(Change::RemoveObjective));
     changes.extend(
         directory
             .silences()

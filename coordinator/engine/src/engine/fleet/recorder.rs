@@ -173,6 +173,7 @@ impl ProjectFleet<'_> {
         &self,
         recorder: &mut Recorder,
         plan: &CompactPlan,
+        extras: &PlanExtras,
         reports: &Reports,
     ) {
         let directory = self.directory.read();
@@ -218,6 +219,9 @@ impl ProjectFleet<'_> {
         plan.silences
             .iter()
             .for_each(|save| record(Version::Silence(Box::new(save.now.clone()))));
+        for save in &extras.objectives {
+            record(Version::Objective(Box::new(save.now.clone())));
+        }
     }
 
     /// `states` has the final states of the removed monitors, followed by those of the heartbeats.

@@ -16,6 +16,9 @@ use crate::engine::command::CommandError;
 use crate::engine::older_marks::OlderMarks;
 use crate::engine::uptime::{close_unevaluated, of_heartbeat, of_monitor};
 
+/// How many monitors are read while the uptime log is locked against the owners.
+pub(crate) const BATCH: usize = 200;
+
 /// Recent uptime, with one value for each period of [`LATELY`].
 pub type UptimeLately = [Uptime; LATELY.len()];
 
@@ -258,7 +261,7 @@ impl Handle {
 }
 
 impl Watched {
-    fn of((id, name, created_at): (MonitorId, &Name, Time)) -> Self {
+    pub(super) fn of((id, name, created_at): (MonitorId, &Name, Time)) -> Self {
         Self {
             id,
             name: name.clone(),

@@ -214,6 +214,11 @@ fn create_resources(
         create("monitor", "/monitors", json!({"spec": spec})),
         create("heartbeat", "/heartbeats", json!({"spec": heartbeat})),
         create("route", "/routes", json!({"to": [name("channel")]})),
+        create(
+            "objective",
+            "/objectives",
+            json!({"labels": labels, "target": "99"}),
+        ),
         create("silence", "/silences", silence),
         create(
             "page",

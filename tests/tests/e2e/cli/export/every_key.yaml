@@ -149,3 +149,6 @@ silences:
 maintenance:
   - {<<: *window, name: upgrade}
   - {name: audit, monitor: backup, cron: 0 3 1 6 *, for: 1h, announce: Yearly audit}
+
+objectives:
+  - {name: shop, labels: {service: shop}, target: 99.95, window: month, tz: Europe/Berlin}

@@ -32,12 +32,15 @@ routes:
 status_pages:
 - {name: p0, title: Public, monitors: [m0=API, m1=API, anchor, Jobs/h0], footer: first}
 - {name: p1, title: Staff, monitors: [m2, h1, anchor], password: correct horse battery}
+objectives:
+- {name: o0, labels: {team: web}, target: 99.9}
+- {name: o1, labels: {team: db}, target: 99, window: month, tz: Asia/Tokyo}
 silences:
 - {name: nights, monitor: [m1, anchor, h1], channel: [c1, keeper], at: '22:00', for: 1h, every: daily}
 ";
 
 /// `#` stands for a digit from 0 to 2, and `%` for a new number. The coordinator rejects some results.
-const COMMANDS: [&str; 29] = [
+const COMMANDS: [&str; 33] = [
     "monitor add m# --http https://new.test/% --label team=web",
     "monitor edit m# --http https://edited.test/?key=% --bearer token%",
     "monitor edit m# --every %m --description Text%",
@@ -61,6 +64,10 @@ const COMMANDS: [&str; 29] = [
     "route edit r# --monitor anchor,h#,m# --remind %h",
     "route edit r# --rename r#",
     "route remove r#",
+    "objective add o# --label team=t% --target 99.%",
+    "objective edit o# --label team=t% --window %d",
+    "objective edit o# --rename o#",
+    "objective remove o#",
     "status-page add p# --title Page% --monitors anchor,m#",
     "status-page edit p# --title Page% --footer Footer% --monitors h#,anchor",
     "status-page edit p# --rename p#",

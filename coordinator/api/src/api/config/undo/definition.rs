@@ -14,6 +14,7 @@ use vigilmon_engine::engine::CompactConfiguration;
 use vigilmon_proto::convert::channel::{channel_to_wire, report_to_wire, route_to_wire};
 use vigilmon_proto::convert::heartbeat::heartbeat_to_wire;
 use vigilmon_proto::convert::monitor::monitor_to_wire;
+use vigilmon_proto::convert::objective::objective_to_wire;
 use vigilmon_proto::convert::spec::kind_to_wire;
 use vigilmon_proto::convert::status_page::status_page_to_wire;
 use vigilmon_proto::v1;
@@ -30,6 +31,7 @@ pub(super) enum Definition {
     Channel(Box<v1::Channel>),
     Route(Box<v1::Route>),
     StatusPage(Box<v1::StatusPage>, Option<PasswordHash>),
+    Objective(Box<v1::Objective>),
     /// Silences are never applied again.
     Silence,
 }
@@ -179,6 +181,11 @@ impl Resolver<'_> {
                 };
                 Definition::StatusPage(Box::new(wire), password.or(page.password))
             }
+            Version::Objective(it) => Definition::Objective(Box::new(v1::Objective {
+                name,
+                etag: String::new(),
+                ..objective_to_wire(it, "")
+            })),
             Version::Silence(_) => Definition::Silence,
         };
         Ok((definition, missing.into_inner()))
