@@ -54,6 +54,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
         "css/monitor.css",
         "css/policy_preview.css",
         "css/reports.css",
+        "css/objectives.css",
         "css/rotation.css",
         "css/silences.css",
         "css/status_pages.css",

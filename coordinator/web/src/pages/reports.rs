@@ -30,6 +30,7 @@ use crate::pages::forms::filter_form::{
     FilterErrors, date_at, parse_labels, time_zone, time_zone_name,
 };
 
+pub(super) mod objectives;
 mod outages;
 
 const PATH: &str = "/reports/uptime";
@@ -223,6 +224,7 @@ impl Row {
 /// The totals of all pages.
 struct Summary {
     uptime: String,
+    is_average: bool,
     downtime: String,
     outages: usize,
     affected: usize,
@@ -245,6 +247,7 @@ impl Summary {
         let subjects: Vec<String> = counts.map(|(count, noun)| counted(count, noun)).collect();
         Self {
             uptime: percent(totals.uptime()),
+            is_average: rows.len() > 1,
             downtime: downtime(totals.down, totals.observed),
             outages: totals.outages,
             affected: totals.affected,

@@ -77,6 +77,12 @@ pub const PROJECT_PAGES: &[Page] = pages! {
     Get       "/reports" reports::redirect;
     Get       "/reports/uptime" reports::page;
     Get       "/reports/uptime.csv" reports::csv;
+    Get       "/reports/objectives" reports::objectives::page;
+    Get       "/new/objective" reports::objectives::form::new;
+    LargePost "/new/objective" reports::objectives::form::add;
+    Get       "/reports/objectives/{reference}/edit" reports::objectives::form::edit;
+    LargePost "/reports/objectives/{reference}/edit" reports::objectives::form::save;
+    Post      "/reports/objectives/{reference}/remove" reports::objectives::remove;
 
     Get       "/alerts" channels::redirect;
     Get       "/alerts/channels" channels::page;

@@ -101,6 +101,14 @@ impl FormPage {
             && !self.fields.is_report_only
     }
 
+    /// The path that deletes an objective, which has no page of its own.
+    fn removal(&self) -> Option<String> {
+        let object = self.action.strip_suffix("/edit")?;
+        object
+            .starts_with("/reports/objectives/")
+            .then(|| format!("{object}/remove"))
+    }
+
     /// The errors that belong to no field.
     fn other_errors(&self) -> Vec<CodeSpans> {
         self.fields.others.iter().map(CodeSpans::new).collect()

@@ -19,6 +19,7 @@ const PARAMETERS: &[(&str, &[&str])] = &[
     ("/changes/{id}", &["$change"]),
     ("/alerts/channels/{reference}", &["$channel"]),
     ("/alerts/routing/{reference}", &["$route"]),
+    ("/reports/objectives/{reference}", &["$objective"]),
     ("/alerts/silences/{reference}", &["$silence"]),
     ("/publish/pages/{reference}", &["$page", "zq7xmark-page"]),
     ("/agents/{id}", &["$agent"]),
