@@ -55,6 +55,16 @@ wait_for_background() {
     wait "$pid"
 }
 
+# end_descendants PID: terminating only cargo would leave its compilers running.
+end_descendants() {
+    local child children=()
+    read -ra children 2>/dev/null <"/proc/$1/task/$1/children" || true
+    for child in "${children[@]}"; do
+        end_descendants "$child"
+        kill "$child" 2>/dev/null || true
+    done
+}
+
 finish() {
     local code=$?
     disable_new_services
@@ -62,6 +72,7 @@ finish() {
     if [[ $background_pid ]]; then
         kill -- "-$background_pid" 2>/dev/null || cat "$scratch/background.log"
     fi
+    end_descendants $$
     if [[ -f $scratch/summary ]]; then
         read_cpu
         printf '\n   wall     CPU\n%s\n%6ds %6ds  total\n\n' "$(<"$scratch/summary")" "$SECONDS" "$cpu"
@@ -70,5 +81,6 @@ finish() {
     ((code)) || printf '%s' "$epilogue"
     rm -rf "$scratch"
 }
+# SIGTERM runs this trap immediately. Bash would postpone a trap for TERM until the current command ends.
 trap finish EXIT
-trap 'end_step stopped; exit 130' INT TERM
+trap 'end_step stopped; exit 130' INT
