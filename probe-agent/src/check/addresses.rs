@@ -15,7 +15,7 @@ use vigilmon_model::monitor::Kind;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::Checker;
-use super::failure::Failure;
+use super::failure::{Failure, source_address};
 use super::protocols::http;
 use super::trace::Trace;
 use super::transport::connect;
@@ -44,7 +44,7 @@ impl Server {
     ) -> Option<Self> {
         let used = trace.address.filter(|_| !trace.raced.is_empty())?;
         let ips = trace.raced.iter().copied().chain([used.ip()]);
-        let public = ips.filter(|ip| is_public(*ip));
+        let public = ips.filter(|ip| is_public(*ip) && !is_synthesized(*ip));
         let mut addresses =
             Vec::from_iter(public.map(|ip| SocketAddr::new(ip.to_canonical(), used.port())));
         addresses.sort_unstable();
@@ -63,6 +63,27 @@ pub(crate) fn is_public(ip: IpAddr) -> bool {
         AddressClass::of(ip.to_canonical()),
         None | Some(AddressClass::Reserved)
     )
+}
+
+/// Whether DNS64 derived the address from an IPv4 address (RFC 6052). The site has no such record.
+fn is_synthesized(ip: IpAddr) -> bool {
+    matches!(ip, IpAddr::V6(ip) if ip.segments()[..6] == [0x64, 0xff9b, 0, 0, 0, 0])
+}
+
+/// Whether a connection to `peer` shows that the agent's IPv6 works beyond its own /48.
+pub(crate) fn proves_ipv6_uplink(peer: SocketAddr) -> bool {
+    let site = |ip: IpAddr| match ip.to_canonical() {
+        IpAddr::V6(ip) => ip.octets().first_chunk::<6>().copied(),
+        IpAddr::V4(_) => None,
+    };
+    let Some(remote) = site(peer.ip()) else {
+        return false;
+    };
+    is_public(peer.ip())
+        && !is_synthesized(peer.ip())
+        && source_address(peer)
+            .and_then(site)
+            .is_some_and(|own| own != remote)
 }
 
 /// Tests the addresses of each server concurrently, within `time_limit` per server.

@@ -91,17 +91,25 @@ pub(super) trait Routes {
     }
 }
 
-/// The system's routing table. Connecting a UDP socket looks up the route without sending anything.
+/// The system's routing table.
 pub(super) struct SystemRoutes;
 
 impl Routes for SystemRoutes {
     fn lead_to(&self, address: SocketAddr) -> bool {
-        let any: IpAddr = match address {
-            SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
-            SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-        };
-        UdpSocket::bind((any, 0)).is_ok_and(|socket| socket.connect(address).is_ok())
+        source_address(address).is_some()
     }
+}
+
+/// The local address for packets to `address`, if there is a route. Connecting a UDP socket looks it up
+/// without sending anything.
+pub(super) fn source_address(address: SocketAddr) -> Option<IpAddr> {
+    let any: IpAddr = match address {
+        SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    let socket = UdpSocket::bind((any, 0)).ok()?;
+    socket.connect(address).ok()?;
+    Some(socket.local_addr().ok()?.ip())
 }
 
 pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Routes) -> Failure {

@@ -32,6 +32,8 @@ pub(super) struct Trace {
     pub(super) address: Option<SocketAddr>,
     /// The host's other addresses, which were raced against `address`.
     pub(super) raced: Vec<IpAddr>,
+    /// The addresses of an unfinished or failed race that refused, each with its reason.
+    pub(super) refusals: Vec<(IpAddr, String)>,
     /// Whether the address policy denied the host, and all its addresses are loopback addresses.
     pub(super) is_denied_loopback: bool,
     pub(super) certificate: Option<CertificateDer<'static>>,
@@ -59,6 +61,7 @@ impl Trace {
             phases: Phases::default(),
             address: None,
             raced: Vec::new(),
+            refusals: Vec::new(),
             is_denied_loopback: false,
             certificate: None,
             expiry: None,
@@ -138,7 +141,15 @@ impl Trace {
         self.failed(Outcome::Inconclusive(reason), hint.to_owned())
     }
 
-    fn failed(&self, outcome: Outcome, hint: String) -> Box<Checked> {
+    fn failed(&self, mut outcome: Outcome, hint: String) -> Box<Checked> {
+        // The other failure may come from the agent's own IPv6. Its code stays, because a site may
+        // refuse IPv4 on purpose.
+        if let Outcome::Down(reason) = &mut outcome
+            && reason.code != ReasonCode::TcpRefused
+            && let Some(refusal) = self.ipv4_refusal()
+        {
+            reason.text = Reason::new(reason.code, format!("{}; {refusal}", reason.text)).text;
+        }
         Box::new(self.explained(Checked {
             phases: self.phases,
             observation: Some(Box::new(self.observation(hint))),
@@ -186,8 +197,28 @@ impl Trace {
         {
             return Vec::new();
         }
+        // The traceroute takes the first one. An IPv6 path often ends in the agent's own network.
+        let mut all = Vec::from_iter(self.attempted());
+        all.sort_by_key(|ip| (self.refusal_of(*ip).is_some(), ip.to_canonical().is_ipv6()));
+        all
+    }
+
+    fn attempted(&self) -> impl Iterator<Item = IpAddr> {
         let first = self.address.iter().map(SocketAddr::ip);
-        first.chain(self.raced.iter().copied()).collect()
+        first.chain(self.raced.iter().copied())
+    }
+
+    fn refusal_of(&self, ip: IpAddr) -> Option<&str> {
+        let found = self.refusals.iter().find(|(refusing, _)| *refusing == ip);
+        found.map(|(_, text)| text.as_str())
+    }
+
+    /// The reason of the first IPv4 address, if all of them refused.
+    fn ipv4_refusal(&self) -> Option<&str> {
+        let mut ipv4 = self.attempted().filter(|ip| ip.to_canonical().is_ipv4());
+        let first = self.refusal_of(ipv4.next()?)?;
+        ipv4.all(|ip| self.refusal_of(ip).is_some())
+            .then_some(first)
     }
 
     /// The outcome of a check that did not end in time.

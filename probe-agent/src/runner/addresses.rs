@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use vigilmon_model::address_checks::ServerAttempts;
+use vigilmon_model::address_checks::{Attempt, ServerAttempts};
 use vigilmon_model::id::MonitorId;
 use vigilmon_model::monitor::CheckHash;
 use vigilmon_model::outcome::Outcome;
@@ -13,7 +13,7 @@ use vigilmon_model::session::messages::{AddressReport, AgentMessage};
 use vigilmon_runtime::{fault, random};
 
 use super::Runner;
-use crate::check::addresses::is_public;
+use crate::check::addresses::proves_ipv6_uplink;
 use crate::probe::{Checked, Probe, RunContext};
 
 /// Further address checks wait for a later check of their monitor.
@@ -39,7 +39,8 @@ impl<P: Probe> Runner<P> {
         }
         let address = checked.trace.as_ref().and_then(|it| it.address);
         if checked.phases.connect.is_some()
-            && address.is_some_and(|it| it.ip().to_canonical().is_ipv6() && is_public(it.ip()))
+            && self.address_checks.needs_ipv6_proof(time_of(now))
+            && address.is_some_and(proves_ipv6_uplink)
         {
             self.address_checks.note_ipv6_connection(time_of(now));
         }
@@ -60,6 +61,10 @@ impl<P: Probe> Runner<P> {
 
     pub(super) fn on_addresses_checked(&mut self, (key, servers): FinishedAddressCheck) {
         let now = time_of(self.clock.now());
+        let mut attempts = servers.iter().flat_map(|it| &it.attempts);
+        if attempts.any(|(to, it)| matches!(it, Attempt::Passed(_)) && proves_ipv6_uplink(*to)) {
+            self.address_checks.note_ipv6_connection(now);
+        }
         if let Some(reason) = self.address_checks.finish(key, &servers, now)
             && self.session.can_report_addresses()
         {

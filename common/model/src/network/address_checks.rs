@@ -21,7 +21,9 @@ use crate::outcome::{Reason, ReasonCode};
 const INTERVAL: Duration = Duration::from_hours(1);
 /// The interval during a failure, and the longest delay of the first address check.
 const SHORT_INTERVAL: Duration = Duration::from_mins(5);
+const PROOF_INTERVAL: Duration = Duration::from_secs(1);
 const STREAK: u8 = 3;
+const HTTPS_PORT: u16 = 443;
 
 /// The outcome of one connection.
 #[derive(Clone, Debug)]
@@ -79,9 +81,13 @@ impl ServerAttempts {
                         return None;
                     }
                 };
+                let place = match address.port() {
+                    HTTPS_PORT => ip.to_string(),
+                    _ => address.to_string(),
+                };
                 Some((
                     (culprit, host.clone(), address.port()),
-                    format!("{host} at {ip} fails: {cause}"),
+                    format!("{host} at {place} fails: {cause}"),
                 ))
             })
     }
@@ -170,10 +176,6 @@ impl AddressChecks {
         servers: &[ServerAttempts],
         now: Duration,
     ) -> Option<Reason> {
-        let mut attempts = servers.iter().flat_map(|it| &it.attempts);
-        if attempts.any(|(to, it)| to.is_ipv6() && matches!(it, Attempt::Passed(_))) {
-            self.note_ipv6_connection(now);
-        }
         let target = self
             .targets
             .get_mut(&monitor)
@@ -212,7 +214,14 @@ impl AddressChecks {
         confirmed.map(|text| Reason::new(ReasonCode::AddressFailing, text))
     }
 
-    /// Records a connection to a public IPv6 address.
+    /// False shortly after a proof, so that not every check pays for a route lookup.
+    #[must_use]
+    pub fn needs_ipv6_proof(&self, now: Duration) -> bool {
+        self.ipv6_connected_at
+            .is_none_or(|at| now >= at + PROOF_INTERVAL)
+    }
+
+    /// Records a connection over IPv6 that left the agent's network.
     pub const fn note_ipv6_connection(&mut self, now: Duration) {
         self.ipv6_connected_at = Some(now);
     }

@@ -60,7 +60,7 @@ pub(crate) fn hint(
 }
 
 pub(super) fn is_challenge(headers: &HeaderMap) -> bool {
-    values(headers, &CHALLENGE_HEADERS).any(|it| it == "challenge")
+    values(headers, &CHALLENGE_HEADERS).any(|it| it == "challenge" || it == "captcha")
 }
 
 fn is_cached(headers: &HeaderMap) -> bool {

@@ -1,4 +1,4 @@
-//! Hints for an unexpected HTTP status, derived from the request and the response.
+//! Hints for a bot challenge or an unexpected HTTP status, derived from the request and the response.
 
 use http::{HeaderMap, header};
 use vigilmon_model::monitor::HttpSpec;
@@ -31,6 +31,7 @@ pub(crate) fn of(
     };
     match status {
         _ if intermediary::is_challenge(&page.headers) => Some(BOT_CHALLENGE.to_owned()),
+        _ if spec.expect_status.contains(status) => None,
         400 if hop.url.scheme() == "http" && asks_for_tls(&page.body) => {
             Some("the server expects TLS on this port; use https:// in the URL".to_owned())
         }

@@ -455,10 +455,7 @@ pub(super) async fn build_result(
     took: Duration,
     trace: &Trace,
 ) -> Checked {
-    let status_hint = match spec.expect_status.contains(response.status.as_u16()) {
-        true => None,
-        false => status_hint::of(spec, hop, response, &trace.secrets),
-    };
+    let status_hint = status_hint::of(spec, hop, response, &trace.secrets);
     let (verdict, excerpt) = if spec.reads_body() && response.body.len() > INLINE_EVALUATION_MAX {
         let (spec, response, secrets) = (spec.clone(), response.clone(), trace.secrets.clone());
         let evaluation =

@@ -143,3 +143,17 @@ async fn a_reason_after_a_redirect_keeps_both_the_cause_and_the_hop() {
         );
     }
 }
+
+#[tokio::test]
+async fn every_failed_challenge_gets_the_challenge_hint() {
+    for (status, action) in [("202 Accepted", "challenge"), ("405 No", "CAPTCHA")] {
+        let headers =
+            [&*format!("x-amzn-waf-action: {action}"), "x-amz-cf-id: abc"].map(str::to_owned);
+        let page = response(status, &headers.each_ref().map(String::as_str), b"Verify");
+        let hint = hint(page, contains("Welcome")).await;
+        assert!(
+            hint.starts_with("the response is a bot challenge"),
+            "{hint}"
+        );
+    }
+}

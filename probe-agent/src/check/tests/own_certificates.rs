@@ -112,19 +112,24 @@ async fn a_redirect_to_another_host_keeps_the_ca_and_drops_the_client_certificat
     }
 }
 
-#[tokio::test]
-async fn a_rejected_client_certificate_is_explained() {
+/// A server whose handshakes must fail.
+fn serve_rejections(clients: &Issuer, root: &Issuer) -> std::net::SocketAddr {
     use std::io::Read;
 
-    let (root, clients) = (authority(), authority());
-    let config = Arc::new(serving_clients_of(&clients, &root));
-    let address = serve(move |mut stream| {
+    let config = Arc::new(serving_clients_of(clients, root));
+    serve(move |mut stream| {
         let mut tls = rustls::ServerConnection::new(Arc::clone(&config)).unwrap();
         assert!(tls.complete_io(&mut stream).is_err());
         // Unread bytes would reset the connection before the client has read the alert.
         let _ = stream.shutdown(std::net::Shutdown::Write);
         let _ = stream.read_to_end(&mut Vec::new());
-    });
+    })
+}
+
+#[tokio::test]
+async fn a_rejected_client_certificate_is_explained() {
+    let (root, clients) = (authority(), authority());
+    let address = serve_rejections(&clients, &root);
     for (from, until, expected) in [
         (
             2019,
@@ -148,5 +153,30 @@ async fn a_rejected_client_certificate_is_explained() {
         };
         let checked = check(address.port(), own).await;
         assert!(down(&checked).1.starts_with(expected), "{checked:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_client_certificate_without_the_client_usage_is_explained() {
+    use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+
+    let root = authority();
+    let address = serve_rejections(&authority(), &root);
+    for (usages, is_blamed) in [
+        (vec![ServerAuth], true),
+        (vec![ServerAuth, ClientAuth], false),
+        (Vec::new(), false),
+    ] {
+        let key = KeyPair::generate().unwrap();
+        let mut params = CertificateParams::new(vec!["check".to_owned()]).unwrap();
+        params.extended_key_usages = usages;
+        let own = OwnCertificatesDraft {
+            authorities: Some(root.pem()),
+            certificate: Some(params.signed_by(&key, &root).unwrap().pem()),
+            key: Some(key.serialize_pem().into()),
+        };
+        let hint = check(address.port(), own).await.observation.unwrap().hint;
+        assert_eq!(hint.contains("clientAuth"), is_blamed, "{hint}");
+        assert_eq!(hint.contains("trusts the issuer"), !is_blamed, "{hint}");
     }
 }

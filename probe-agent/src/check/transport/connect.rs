@@ -124,10 +124,11 @@ where
         return attempt(first).await;
     }
     trace.raced = addresses.iter().map(SocketAddr::ip).collect();
-    let (done, address) = race(first, addresses, attempt).await?;
+    let (done, address) = race(first, addresses, attempt, &mut trace.refusals).await?;
     if let Some(winner) = trace.raced.iter_mut().find(|ip| **ip == address.ip()) {
         *winner = first.ip();
     }
+    trace.refusals.clear();
     trace.address = Some(address);
     Ok(done)
 }
@@ -249,13 +250,14 @@ async fn race<T, F>(
     first: SocketAddr,
     mut waiting: VecDeque<SocketAddr>,
     attempt: impl Fn(SocketAddr) -> F,
+    refusals: &mut Vec<(IpAddr, String)>,
 ) -> Result<(T, SocketAddr), Failure>
 where
     F: Future<Output = Result<T, Failure>>,
 {
     let attempt = |address| {
         let attempt = attempt(address);
-        async move { attempt.await.map(|done| (done, address)) }
+        async move { (attempt.await, address) }
     };
     let mut running = FuturesUnordered::new();
     running.push(attempt(first));
@@ -268,10 +270,17 @@ where
             next.unwrap_or(None)
         };
         match ended {
-            Some(Ok(connected)) => return Ok(connected),
+            Some((Ok(done), address)) => return Ok((done, address)),
             // This address may be the only one that works, so a timeout of the others would prove nothing.
-            Some(Err(failure)) if lacks_descriptors(&failure) => return Err(failure),
-            Some(Err(failure)) => worst = Some(more_significant(worst, failure)),
+            Some((Err(failure), _)) if lacks_descriptors(&failure) => return Err(failure),
+            Some((Err(failure), address)) => {
+                let refusal = failure
+                    .outcome
+                    .reason()
+                    .filter(|it| it.code == ReasonCode::TcpRefused);
+                refusals.extend(refusal.map(|it| (address.ip(), it.text.clone())));
+                worst = Some(more_significant(worst, failure));
+            }
             None => {}
         }
         match waiting.pop_front() {

@@ -41,6 +41,8 @@ use self::verifier::Verifier;
 use crate::check::failure::Failure;
 use crate::check::trace::{Phase, Trace};
 
+const HTTPS_PORT: u16 = 443;
+
 /// The TLS configuration shared by all checks.
 #[derive(Debug)]
 pub(crate) struct Tls {
@@ -158,7 +160,8 @@ impl Tls {
         let connected = connected.map_err(|error| {
             let rejection = verifier.rejection.get().cloned();
             rejection.unwrap_or_else(|| {
-                handshake_error::failed(&error, bare, client_auth.was_requested())
+                let is_https_port = trace.address.is_some_and(|it| it.port() == HTTPS_PORT);
+                handshake_error::failed(&error, bare, is_https_port, client_auth.was_requested())
             })
         });
         if connected.as_ref().err().is_none_or(is_expired) {
@@ -180,7 +183,6 @@ fn is_expired(failure: &Failure) -> bool {
 
 /// Names the certificate, unless it is the server certificate of the monitor's own target.
 fn expiry(earliest: &Earliest, host: &str, trace: &Trace) -> Expiry {
-    const HTTPS_PORT: u16 = 443;
     let after_redirect = !trace.redirects.is_empty();
     let server = match trace.address.map(|address| address.port()) {
         _ if !after_redirect => host.to_owned(),

@@ -10,7 +10,7 @@ use vigilmon_tests::{namespaces, wait};
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 use crate::regions_with_dns::SITE;
 
-const REPORT: &str = "stale.test at 192.0.2.10 fails";
+const REPORT: &str = "stale.test at 192.0.2.10:";
 
 #[test]
 fn a_stale_record_warns_once_across_a_restart_and_a_standby_does_not() {

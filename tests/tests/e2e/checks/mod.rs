@@ -6,6 +6,7 @@ mod client_certificates;
 mod databases;
 mod dns;
 mod domain;
+mod dual_stack;
 mod intermediaries;
 mod invert;
 mod keywords;

@@ -59,6 +59,22 @@ fn run(checks: &mut AddressChecks, words: &str, has_ipv6: bool) -> Vec<u64> {
 }
 
 #[test]
+fn a_failure_includes_its_port_unless_that_is_443() {
+    for (port, expected) in [(443, "2001:db8::"), (80, "[2001:db8::]:80")] {
+        let mut server = servers("Up").remove(0);
+        server
+            .attempts
+            .iter_mut()
+            .for_each(|(it, _)| it.set_port(port));
+        let (_, text) = server.failures().next().unwrap();
+        assert!(
+            text.starts_with(&format!("example.com at {expected} fails")),
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn only_confirmed_failures_are_reported() {
     for (case, words, has_ipv6, expected) in [
         ("stale A record", "Pu Pu Pu Pu", true, &[15, 20][..]),

@@ -88,11 +88,17 @@ impl ClientAuth {
         } else if (is_alert || has_generic_hint || seen.hint.is_empty())
             && let Some(leaf) = identity.cert.first().and_then(read)
         {
-            seen.hint = format!(
-                "the server requested a client certificate; check that it trusts the issuer {}, \
-                 and that --client-cert includes any intermediate CAs",
-                display_name(leaf.issuer())
-            );
+            // Without the extension, a certificate is valid for every purpose.
+            let usage = leaf.extended_key_usage().ok().flatten();
+            seen.hint = match usage.is_some_and(|it| !it.value.client_auth) {
+                true => "the client certificate lacks the extended key usage clientAuth; specify one that has it \
+                         with --client-cert and --client-key".to_owned(),
+                false => format!(
+                    "the server requested a client certificate; check that it trusts the issuer {}, \
+                     and that --client-cert includes any intermediate CAs",
+                    display_name(leaf.issuer())
+                ),
+            };
         }
     }
 }

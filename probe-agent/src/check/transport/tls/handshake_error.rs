@@ -20,18 +20,36 @@ const MODERN_TLS_HINT: &str =
 pub(in crate::check) const STARTTLS_HINT: &str = "if this port uses STARTTLS, use --smtp, --imap or \
     --pop3 with --starttls";
 
+/// Port 443 uses TLS, and a proxy that routes by SNI closes the connection for an unknown name.
+const SNI_ROUTING_HINT: &str =
+    "if a proxy routes by SNI, check its route and backend for this hostname";
+
 /// The outcome of a handshake that failed. `requested` is whether the server had requested a client
 /// certificate. Rejected server certificates are explained by [`super::unverified`].
-pub(super) fn failed(error: &io::Error, host: &str, requested: bool) -> Failure {
+pub(super) fn failed(
+    error: &io::Error,
+    host: &str,
+    is_https_port: bool,
+    requested: bool,
+) -> Failure {
     let inner = error
         .get_ref()
         .and_then(|inner| inner.downcast_ref::<rustls::Error>());
     let Some(inner) = inner else {
         if error.kind() == io::ErrorKind::UnexpectedEof {
-            return handshake("connection closed during the TLS handshake")
-                .with_hint(STARTTLS_HINT);
+            let hint = if is_https_port {
+                SNI_ROUTING_HINT
+            } else {
+                STARTTLS_HINT
+            };
+            return handshake("connection closed during the TLS handshake").with_hint(hint);
         }
-        return failure::broken(error, "during the TLS handshake");
+        let broken = failure::broken(error, "during the TLS handshake");
+        // A proxy that closes without reading the ClientHello resets the connection.
+        return match is_https_port && error.kind() == io::ErrorKind::ConnectionReset {
+            true => broken.with_hint(SNI_ROUTING_HINT),
+            false => broken,
+        };
     };
     if let Some(failure) = client_certificate_alert(error).filter(|_| requested) {
         return failure;
