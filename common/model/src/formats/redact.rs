@@ -9,9 +9,9 @@ use std::net::Ipv6Addr;
 use url::Url;
 
 mod echo;
+mod passwords;
 mod tokens;
 mod unescape;
-mod url_passwords;
 
 pub use echo::SentSecrets;
 pub(crate) use echo::is_credential;

@@ -63,18 +63,32 @@ fn append(text: &mut String, more: &str) {
 
 #[cfg(test)]
 mod tests {
+    use url::Url;
+
     use super::*;
 
     /// It is also in `tests/fuzz/page-text/dict`.
     const TOKEN: &str = "vm7Qx2Lk9-Tr4Zp8Wn3_Hs6Jd1.Fy5Bc0Gv7Ma2Ue9Ri4Xo8Nw3";
 
+    /// A credential in the query of a redirect, and the password of a connection string. Also in that file.
+    const REDIRECT_TOKEN: &str = "FwoG/Zx9+Yd2Kq7Lr4Ts1Vb8Nm5Hc3Jp6Wa0Ue";
+    const PASSWORD: &str = "password=Qz8Rt5Yk2Mw9Bn4Xc7Vd1Lf6";
+
     fn assert_limited_and_masked(html: &str) {
         let mut secrets = SentSecrets::default();
         secrets.add(TOKEN);
+        let parameters = [("X-Amz-Security-Token", REDIRECT_TOKEN)];
+        secrets.add_redirect(&Url::parse_with_params("https://s3.test/", parameters).unwrap());
         for is_partial in [false, true] {
             let text = excerpt(html, is_partial, &secrets).unwrap_or_default();
             assert!(text.chars().count() <= CHARACTERS_MAX);
-            assert!(!text.contains(TOKEN), "{text}");
+            let source = secrets.excerpt(html, is_partial);
+            for secret in [TOKEN, REDIRECT_TOKEN, PASSWORD] {
+                assert!(
+                    !text.contains(secret) && !source.contains(secret),
+                    "{text}\n{source}"
+                );
+            }
         }
     }
 
@@ -83,9 +97,10 @@ mod tests {
 
     #[test]
     fn a_token_that_markup_splits_is_masked() {
-        let (start, end) = TOKEN.split_at(9);
-        for markup in ["<wbr>", "<!-- -->", "<style>p {}</style>"] {
-            assert_limited_and_masked(&format!("<p>{start}{markup}{end}").repeat(200));
+        for (start, end) in [TOKEN, REDIRECT_TOKEN, PASSWORD].map(|it| it.split_at(12)) {
+            for markup in ["<wbr>", "<!-- -->", "<style>p {}</style>"] {
+                assert_limited_and_masked(&format!("<p>{start}{markup}{end}").repeat(200));
+            }
         }
     }
 }

@@ -293,6 +293,7 @@ async fn follow_redirects(
         let Some(next) = hop.after(status, location, spec, &trace.secrets)? else {
             return Ok((response, hop));
         };
+        trace.secrets.add_redirect(&next.url);
         if trace.redirects.len() >= spec.follow_redirects as usize {
             let next = next.shown(location.unwrap_or_default(), &trace.secrets);
             return Err(redirect::too_many(&trace.redirects, &next));

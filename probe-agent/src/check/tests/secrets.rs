@@ -130,3 +130,31 @@ async fn a_hint_does_not_suggest_a_path_that_contains_a_secret() {
     let hint = checked.observation.unwrap().hint;
     assert!(hint.contains("use --json, which ignores it"), "{hint}");
 }
+
+#[tokio::test]
+async fn only_the_credentials_in_the_query_of_a_redirect_are_masked() {
+    let location = "location: /file?X-Amz-Security-Token=canary%2Fvalue&next=dashboard";
+    let (address, _) = serve_with(move |request| match request.starts_with("GET /file") {
+        true => response("400 Bad", &[], b"<Token>canary/value</Token> dashboard"),
+        false => response("302 Found", &[location], b""),
+    });
+    let excerpt = get(address).await.observation.unwrap().body_excerpt;
+    assert_eq!(excerpt, "<Token>…</Token> dashboard");
+}
+
+#[tokio::test]
+async fn the_password_of_a_connection_string_is_masked() {
+    for template in [
+        "Server=db;Password=…;Database=shop",
+        "host=db password=… dbname=shop",
+        "{\"dsn\":\"Server=db;PASSWORD=…\"} <b>db_password=…</b>",
+        "host=db password='…' dbname=shop, Password=\"…\";User=app",
+    ] {
+        let body = template.replace('…', "hunter22");
+        let (address, _) = serve_response(response("500 Oops", &[], body.as_bytes()));
+        assert_eq!(
+            get(address).await.observation.unwrap().body_excerpt,
+            template
+        );
+    }
+}

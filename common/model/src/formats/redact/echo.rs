@@ -1,4 +1,4 @@
-//! Masks the secrets of a request where the target echoes them in its response, and the passwords of URLs.
+//! Masks the secrets of a request where the target echoes them in its response, and recognizable passwords.
 //!
 //! Mask only text from the response: masking a user's text would confirm guesses of a secret. Only
 //! complete secrets are recognized, so pass the text before it is truncated.
@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use url::{Position, Url};
 
-use super::{is_masked_header, push_query, unescape, url_passwords};
+use super::{is_masked_header, passwords, push_query, unescape};
 use crate::monitor::HttpSpec;
 use crate::monitor::http::Header;
 use crate::result::EXCERPT_MAX;
@@ -23,6 +23,8 @@ const PARAMETER_MIN: usize = 6;
 /// The parts of a parameter name that suggest a credential.
 const CREDENTIAL_WORDS: &str = "apikey auth authorization code cookie key pass passwd password pin \
                                 pw pwd secret session sig signature token";
+/// Limits the work that a target can cause with one redirect. A signed URL has up to three.
+const REDIRECT_SECRETS_MAX: usize = 16;
 /// Upper estimate of the length of one escaped character, in bytes, including nested escapes.
 const ESCAPE_MAX: usize = 32;
 
@@ -80,6 +82,19 @@ impl SentSecrets {
                 // A bare base64 token, whose padding looks like a separator.
                 self.add(pair);
             }
+        }
+    }
+
+    /// Adds the query values of a redirect whose name suggests a credential.
+    #[doc(hidden)]
+    pub fn add_redirect(&mut self, url: &Url) {
+        let pairs = url.query().unwrap_or_default().split('&');
+        let pairs = pairs.filter_map(|pair| pair.split_once('='));
+        for (name, value) in pairs
+            .filter(|(name, _)| is_credential(name))
+            .take(REDIRECT_SECRETS_MAX)
+        {
+            self.add_parameter(name, value);
         }
     }
 
@@ -214,7 +229,7 @@ impl SentSecrets {
     /// starts before the limit.
     fn mask_start(&self, text: &str, limit: usize, is_partial: bool) -> String {
         let mut limit = text.floor_char_boundary(limit);
-        let passwords = url_passwords::find(text, limit, is_partial);
+        let passwords = passwords::find(text, limit, is_partial);
         let longest = self.needles.iter().map(|needle| needle.text.len()).max();
         if longest.is_none() && passwords.is_empty() {
             return text[..limit].to_owned();

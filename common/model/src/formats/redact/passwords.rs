@@ -1,4 +1,4 @@
-//! Finds the passwords of URLs in a response, such as a connection string in an error message.
+//! Finds the passwords of URLs and connection strings in a response, such as an error message.
 
 use std::ops::Range;
 
@@ -8,10 +8,18 @@ const URL_MAX: usize = 2048;
 const SEARCHED_MAX: usize = 256 * URL_MAX;
 /// Some JSON and HTML encoders escape slashes.
 const SEPARATORS: [&str; 3] = ["://", r":\/\/", ":&#x2F;&#x2F;"];
-const PARAMETER: &str = "password=";
+const PARAMETER: &[u8] = b"password";
+/// The last is a quote within a JSON string.
+const QUOTES: [&str; 3] = ["'", "\"", "\\\""];
 
 /// The passwords that start before `limit`. If the text `is_partial`, it may end within one.
 pub(super) fn find(text: &str, limit: usize, is_partial: bool) -> Vec<Range<usize>> {
+    let mut found = in_urls(text, limit, is_partial);
+    found.extend(in_parameters(text, limit));
+    found
+}
+
+fn in_urls(text: &str, limit: usize, is_partial: bool) -> Vec<Range<usize>> {
     let (mut found, mut searched) = (Vec::new(), 0);
     for (at, _) in text[..limit].match_indices(':') {
         let Some(separator) = SEPARATORS.iter().find(|it| text[at..].starts_with(**it)) else {
@@ -30,11 +38,8 @@ pub(super) fn find(text: &str, limit: usize, is_partial: bool) -> Vec<Range<usiz
         searched += url.len();
         let is_cut = url.len() == rest.len() && (is_partial || start + rest.len() < text.len());
         let is_web = ["http", "https"].iter().any(|it| text[..at].ends_with(it));
-        let passwords = in_user_info(url, is_cut, is_web)
-            .into_iter()
-            .chain(in_parameters(url));
         found.extend(
-            passwords
+            in_user_info(url, is_cut, is_web)
                 .map(|it| start + it.start..start + it.end)
                 .filter(|it| it.start < limit),
         );
@@ -56,15 +61,32 @@ fn in_user_info(url: &str, is_cut: bool, is_web: bool) -> Option<Range<usize>> {
     Some(user.len() + 1..user.len() + 1 + length)
 }
 
-fn in_parameters(url: &str) -> impl Iterator<Item = Range<usize>> {
-    let mut next = 0;
-    url.split(['&', ';']).filter_map(move |pair| {
-        let start = next;
-        next += pair.len() + 1;
-        let mut windows = pair.as_bytes().windows(PARAMETER.len());
-        let at = windows.position(|it| it.eq_ignore_ascii_case(PARAMETER.as_bytes()))?;
-        Some(start + at + PARAMETER.len()..start + pair.len())
-    })
+/// The values of `password=`, in a query or a connection string. A quoted value ends at its quote.
+fn in_parameters(text: &str, limit: usize) -> Vec<Range<usize>> {
+    let mut found: Vec<Range<usize>> = Vec::new();
+    for (at, _) in text[..limit].match_indices('=') {
+        let name = text.as_bytes()[..at].last_chunk::<{ PARAMETER.len() }>();
+        // Skipping nested ones keeps the search linear.
+        let is_nested = found.last().is_some_and(|it| at < it.end);
+        if is_nested || !name.is_some_and(|it| it.eq_ignore_ascii_case(PARAMETER)) {
+            continue;
+        }
+        let value = &text[at + 1..];
+        let quote = QUOTES.into_iter().find(|it| value.starts_with(it));
+        let rest = &value[quote.map_or(0, str::len)..];
+        // A quote that a delimiter follows closes the text around an empty value.
+        let quote = quote.filter(|_| !rest.starts_with([',', '}', ']', '>', ' ']));
+        let (value, length) = match quote {
+            Some(quote) => (rest, rest.find(quote)),
+            None => (
+                value,
+                value.find(|it: char| it.is_whitespace() || ";&\"<>".contains(it)),
+            ),
+        };
+        let start = text.len() - value.len();
+        found.extend((start < limit).then_some(start..start + length.unwrap_or(value.len())));
+    }
+    found
 }
 
 #[cfg(test)]
@@ -89,6 +111,28 @@ mod tests {
                     template
                 );
             }
+        }
+    }
+
+    #[test]
+    fn a_quoted_password_is_masked_up_to_its_quote() {
+        for template in [
+            "password='…' a",
+            r#"Password="…";a"#,
+            r#"{"e":"password=\"…\" a"}"#,
+            "password='…",
+        ] {
+            assert_eq!(
+                SentSecrets::default().mask(&template.replace('…', "p; a&ß")),
+                template
+            );
+        }
+        for text in [
+            r#"{"dsn":"password=","a":"b"}"#,
+            "password= a",
+            "password=''",
+        ] {
+            assert_eq!(SentSecrets::default().mask(text), text);
         }
     }
 
