@@ -23,6 +23,7 @@ mod pattern;
 mod redirects;
 mod references;
 mod report;
+mod server_name;
 mod statuses;
 #[cfg(test)]
 mod testing;

@@ -98,25 +98,8 @@ pub(super) fn tls_to_address(
     tls(monitor, config);
     let name = nonempty(config.get("server_name")).or(hostname);
     if let (Some(name), (host, Some(port))) = (name, units::split_host_port(address))
-        && connect_as(monitor, host, name)
+        && monitor.connect_as(host, name)
     {
         monitor.options.set("address", units::host_port(name, port));
     }
-}
-
-/// Arranges a connection to `host` with the TLS server name `name`. Returns whether the caller
-/// must put `name` in place of `host`.
-pub(super) fn connect_as(monitor: &mut Object, host: &str, name: &str) -> bool {
-    if host.eq_ignore_ascii_case(name) {
-        return false;
-    }
-    if host.parse::<IpAddr>().is_ok() && !monitor.options.has("proxy") {
-        monitor.options.set("connect_to", host);
-        return true;
-    }
-    monitor.warn(format!(
-        "the TLS server name is {host} instead of {name}; to keep it, make {name} the target and \
-         set `connect_to` to the server's IP address"
-    ));
-    false
 }

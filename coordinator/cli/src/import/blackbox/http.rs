@@ -1,7 +1,5 @@
 //! The `http` prober.
 
-use url::Url;
-
 use super::literal::{Extent, Literal};
 use super::scrape::Probe;
 use super::{connection, is_set, is_true, nonempty, strings, target_text, warn_unsupported};
@@ -220,24 +218,11 @@ fn pair(settings: &Value, user: &str, secret: &str) -> String {
 }
 
 /// The exporter takes the TLS server name from `server_name`, or else from the `Host` header.
-/// Agents take it from the URL.
 fn server_name(monitor: &mut Object, settings: &Value, url: &str, host_header: Option<&str>) {
     let name = nonempty(settings.get("tls_config").get("server_name"))
         .or(host_header.map(|host| units::split_host_port(host).0));
-    let (Some(name), Ok(mut url)) = (name, Url::parse(url)) else {
-        return;
-    };
-    let authority = url[url::Position::BeforeHost..url::Position::AfterPort].to_owned();
-    if !connection::connect_as(monitor, units::split_host_port(&authority).0, name) {
-        return;
-    }
-    if url.set_host(Some(name)).is_err() {
-        monitor.warn(format!(
-            "the TLS server name `{name}` is not a hostname, and is not sent"
-        ));
-    }
-    monitor.options.set("url", url.as_str());
-    if host_header.is_none() {
+    let authority = name.and_then(|name| monitor.use_server_name(url, name));
+    if let (Some(authority), None) = (authority, host_header) {
         monitor.options.header("Host", authority);
     }
 }

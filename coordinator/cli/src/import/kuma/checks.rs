@@ -69,12 +69,25 @@ pub(super) fn expiry_thresholds(tables: &Tables, setting: &str) -> Vec<Duration>
     if days.is_empty() {
         return vec![Duration::ZERO];
     }
+    longest_first(days)
+}
+
+fn longest_first(days: BTreeSet<u64>) -> Vec<Duration> {
     let days = days.into_iter().rev().take(THRESHOLDS_MAX);
     days.map(|days| Duration::from_secs(days.saturating_mul(86_400)))
         .collect()
 }
 
-/// Turns off certificate expiry warnings, which Uptime Kuma sends only for HTTP and port monitors.
+/// Copies only custom thresholds. Unlike Vigilmon's, the defaults of Uptime Kuma ignore the lifetime of a
+/// certificate, and would warn about timely renewals.
+pub(super) fn enable_cert_warn(tables: &Tables, monitor: &mut Object) {
+    let thresholds = expiry_thresholds(tables, "tlsExpiryNotifyDays");
+    if thresholds != longest_first(DEFAULT_EXPIRY_DAYS.into()) {
+        monitor.options.set("cert_warn", thresholds);
+    }
+}
+
+/// Disables certificate expiry warnings, which Uptime Kuma sends only for HTTP and port monitors.
 pub(super) fn disable_cert_warn(monitor: &mut Object) {
     monitor.options.set("cert_warn", Duration::ZERO);
 }
@@ -109,8 +122,7 @@ fn port(tables: &Tables, row: &Row, title: &str) -> Result<Object, String> {
         }
         _ => return Ok(monitor),
     }
-    let thresholds = expiry_thresholds(tables, "tlsExpiryNotifyDays");
-    monitor.options.set("cert_warn", thresholds);
+    enable_cert_warn(tables, &mut monitor);
     Ok(monitor)
 }
 

@@ -1,9 +1,11 @@
 //! Converts HTTP, keyword, JSON query and WebSocket monitors.
 
+use std::time::Duration;
+
 use serde_json::Value;
 use url::Url;
 
-use super::checks::{disable_cert_warn, expiry_thresholds, required};
+use super::checks::{disable_cert_warn, enable_cert_warn, required};
 use super::tables::{Row, Tables};
 use super::{json_query, keyword};
 use crate::import::statuses::Statuses;
@@ -36,10 +38,20 @@ pub(super) fn request(
         monitor.options.set("insecure", true);
     }
     if row.flag("expiry_notification") && !row.flag("ignore_tls") {
-        let thresholds = expiry_thresholds(tables, "tlsExpiryNotifyDays");
-        monitor.options.set("cert_warn", thresholds);
+        enable_cert_warn(tables, &mut monitor);
     } else {
         disable_cert_warn(&mut monitor);
+    }
+    let is_https = url.to_ascii_lowercase().starts_with("https:");
+    let is_silent = monitor
+        .options
+        .get("cert_warn")
+        .is_some_and(|it| *it == Duration::ZERO.into() || *it == vec![Duration::ZERO].into());
+    if is_https && is_silent && !row.flag("ignore_tls") {
+        import.note(
+            "HTTPS monitors without expiry notifications in Uptime Kuma send no certificate warnings; \
+             to enable them, remove `cert_warn: 0s`",
+        );
     }
     match row.text("ip_family").as_deref() {
         Some("ipv4") => monitor.options.set("ip", 4_u32),
@@ -56,6 +68,10 @@ pub(super) fn request(
         );
     }
     proxy(tables, row, &mut monitor);
+    // Node.js takes the TLS server name from the `Host` header.
+    if let Some(host) = host_header(row).filter(|_| is_https) {
+        monitor.use_server_name(&url, units::split_host_port(host.trim()).0);
+    }
     assertions(row, &mut monitor, import)?;
     Ok(monitor)
 }
@@ -186,6 +202,18 @@ fn headers_and_credentials(row: &Row, url: &str, monitor: &mut Object) {
             "the authentication method `{other}` is not supported, so no credentials are sent"
         )),
     }
+}
+
+fn host_header(row: &Row) -> Option<String> {
+    let headers = row.json("headers")?;
+    let (_, value) = headers
+        .as_object()?
+        .iter()
+        .find(|(name, _)| name.eq_ignore_ascii_case("host"))?;
+    value
+        .as_str()
+        .filter(|it| !it.trim().is_empty())
+        .map(str::to_owned)
 }
 
 fn oauth(row: &Row, monitor: &mut Object) {

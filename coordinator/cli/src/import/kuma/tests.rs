@@ -192,7 +192,7 @@ fn other_monitor_types_become_the_matching_check_type() {
         [{"type": "port", "hostname": "::1", "port": 22}, "tcp", {"address": "[::1]:22"}],
         [{"type": "port", "port": 636, "smtp_security": "secure"}, "tcp", {}],
         [{"type": "port", "port": 636, "smtp_security": "secure", "expiry_notification": 1},
-            "tls", {"cert_warn": ["21d", "14d", "7d"]}],
+            "tls", {"cert_warn": null}],
         [{"type": "ping", "ping_count": 5}, "ping", {"host": host, "packets": 5, "max_loss": "99%"}],
         [{"type": "dns", "dns_resolve_server": "192.0.2.53", "port": 54,
             "conditions": [equals("record", "192.0.2.1")]},
@@ -423,4 +423,67 @@ fn a_json_backup_gives_the_same_objects_as_the_database() {
         backup.object("monitors", "it")["labels"],
         json!({"env": "prod"})
     );
+}
+
+#[test]
+fn only_custom_certificate_thresholds_are_imported() {
+    for (days, expected) in [
+        (json!([21, 7, 14]), Value::Null),
+        (json!([7, 30]), json!(["30d", "7d"])),
+    ] {
+        let setting = json!({"key": "tlsExpiryNotifyDays", "value": days.to_string()});
+        let monitor = row(1, "it", json!({"expiry_notification": 1}));
+        let finished = import(json!({"monitor": [monitor], "setting": [setting]}));
+        assert_eq!(
+            finished.object("monitors", "it")["http"]["cert_warn"],
+            expected
+        );
+    }
+}
+
+#[test]
+fn one_note_explains_disabled_certificate_warnings() {
+    for (columns, count) in [
+        (json!({}), 1),
+        (json!({"expiry_notification": 1}), 0),
+        (json!({"ignore_tls": 1}), 0),
+        (json!({"url": "http://shop.example.com/"}), 0),
+    ] {
+        let monitors = [row(1, "a", columns.clone()), row(2, "b", columns.clone())];
+        let notes = import(json!({ "monitor": monitors })).notes;
+        let notes = notes.iter().filter(|it| it.contains("cert_warn"));
+        assert_eq!(notes.count(), count, "{columns}");
+    }
+}
+
+#[test]
+fn the_host_header_of_an_https_monitor_is_its_tls_server_name() {
+    let columns =
+        |url: &str| json!({"url": url, "headers": r#"{"host": "shop.example.com:8443"}"#});
+    for (url, expected, address) in [
+        (
+            "https://192.0.2.1:8443/a",
+            "https://shop.example.com:8443/a",
+            json!("192.0.2.1"),
+        ),
+        (
+            "HTTPS://[2001:db8::1]/",
+            "https://shop.example.com/",
+            json!("2001:db8::1"),
+        ),
+        ("http://192.0.2.1/", "http://192.0.2.1/", Value::Null),
+        (URL, URL, Value::Null),
+    ] {
+        exact(
+            columns(url),
+            "http",
+            json!({"url": expected, "connect_to": address}),
+        );
+    }
+    let warnings = converts(
+        columns("https://lb.example.com/"),
+        "http",
+        json!({"connect_to": null}),
+    );
+    assert!(warnings[0].contains("TLS server name"), "{warnings:?}");
 }
