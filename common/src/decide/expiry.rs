@@ -79,6 +79,19 @@ impl MonitorState {
         seen.min_by_key(|expiry| expiry.validity)
     }
 
+    /// Whether the certificate or domain has reached its first warning threshold, or has expired.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_expiry_near(&self, now: Time) -> bool {
+        let known = self
+            .rules
+            .expiry_warnings
+            .as_ref()
+            .zip(self.earliest_expiry());
+        let first = known.and_then(|(warnings, expiry)| warnings.first(expiry.warning_period()));
+        first.is_some_and(|at| at <= now)
+    }
+
     pub(super) fn certificate_name(&self) -> &str {
         let name = self.earliest_expiry().and_then(Expiry::name);
         name.unwrap_or_default()

@@ -224,6 +224,13 @@ impl ExpiryWarnings {
         reached.min().filter(|at| at.is_zero() || !left.is_zero())
     }
 
+    /// When the first threshold is reached. `None` if warnings are disabled.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn first(&self, certificate: Validity) -> Option<Time> {
+        Some(certificate.not_after - self.thresholds(certificate).max()?)
+    }
+
     /// When the next threshold is reached.
     #[must_use]
     pub fn next(&self, certificate: Validity, now: Time) -> Option<Time> {

@@ -60,7 +60,9 @@ mod page_updates;
 mod reroute;
 
 use dependencies::Rechecks;
-pub(crate) use message::{AgentStatusChange, ShardMessage, agent_issues, histories, views};
+pub(crate) use message::{
+    AgentStatusChange, ShardMessage, agent_issues, expiring, histories, views,
+};
 use page_updates::PageUpdates;
 
 struct MonitorEntry {

@@ -19,6 +19,7 @@ mod network_path;
 mod oauth;
 mod options;
 pub(crate) mod ping;
+mod renewals;
 mod resolution;
 mod script;
 mod script_recipes;

@@ -113,6 +113,7 @@ impl Viewer {
     delegate! {
         pub async fn next_escalation(incident: &Incident) -> Option<(Time, Vec<ChannelId>)>;
         pub async fn measure_objectives(month: Option<Month>) -> Result<Measured, CommandError>;
+        pub async fn expiring(of: &[MonitorId]) -> Result<HashMap<MonitorId, bool>, CommandError>;
         pub async fn view(monitor: MonitorId) -> Result<View, CommandError>;
         pub async fn views(of: Option<&[MonitorId]>) -> Result<HashMap<MonitorId, View>, CommandError>;
         pub async fn recent_history(of: &[MonitorId]) -> Result<HashMap<MonitorId, MonitorHistory>, CommandError>;

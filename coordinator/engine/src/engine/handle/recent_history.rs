@@ -11,7 +11,7 @@ use vigilmon_common::uptime::{Observed, Span};
 
 use super::Handle;
 use crate::engine::command::CommandError;
-use crate::engine::owner::histories;
+use crate::engine::owner::{expiring, histories};
 use crate::engine::statuses::MonitorReadings;
 use crate::engine::uptime::of_monitor;
 
@@ -28,6 +28,18 @@ impl Handle {
     #[doc(hidden)]
     pub fn readings(&self) -> &MonitorReadings {
         &self.project.readings
+    }
+
+    /// Whether the certificate or domain of each of these monitors has reached a warning threshold.
+    #[doc(hidden)]
+    pub async fn expiring(
+        &self,
+        ids: &[MonitorId],
+    ) -> Result<HashMap<MonitorId, bool>, CommandError> {
+        let mut all = expiring(&self.owners, ids).await?;
+        let directory = self.directory.read();
+        all.retain(|id, _| directory.compact_by_id(*id).is_some());
+        Ok(all)
     }
 
     /// The history of each of these monitors.

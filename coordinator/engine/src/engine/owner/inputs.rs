@@ -115,6 +115,10 @@ impl Owner {
                 issues.retain(|(_, issues)| !issues.is_empty());
                 out.replies.push(Box::new(move || drop(reply.send(issues))));
             }
+            ShardMessage::Expiring { of, reply } => {
+                let found = views(&self.monitors, Some(of), |it| it.state.is_expiry_near(now));
+                out.replies.push(Box::new(move || drop(reply.send(found))));
+            }
             ShardMessage::Histories { of, reply } => {
                 let histories = views(&self.monitors, Some(of), |it| it.history.clone());
                 out.replies

@@ -93,6 +93,11 @@ pub(crate) enum ShardMessage {
         of: Vec<MonitorId>,
         reply: Reply<Vec<AgentIssue>>,
     },
+    /// Requests whether the certificate or domain of each monitor has reached a warning threshold.
+    Expiring {
+        of: Vec<MonitorId>,
+        reply: Reply<bool>,
+    },
     /// Requests the recent history of monitors.
     Histories {
         of: Vec<MonitorId>,
@@ -128,6 +133,18 @@ pub(crate) async fn histories(
     of: &[MonitorId],
 ) -> Result<HashMap<MonitorId, RecentHistory>, CommandError> {
     let request = |of: Option<Vec<MonitorId>>, reply| ShardMessage::Histories {
+        of: of.unwrap_or_default(),
+        reply,
+    };
+    query(owners, Some(of), request).await
+}
+
+/// Whether the certificate or domain of each of these monitors has reached a warning threshold.
+pub(crate) async fn expiring(
+    owners: &[mpsc::Sender<ShardMessage>],
+    of: &[MonitorId],
+) -> Result<HashMap<MonitorId, bool>, CommandError> {
+    let request = |of: Option<Vec<MonitorId>>, reply| ShardMessage::Expiring {
         of: of.unwrap_or_default(),
         reply,
     };

@@ -1,7 +1,6 @@
 //! The rows and group headers of the overview. Texts are shortened to keep the page small.
 
 use std::collections::HashMap;
-use std::time::Duration;
 
 use vigilmon_api::api::{Resources, Viewer};
 use vigilmon_common::certificate;
@@ -15,7 +14,7 @@ use vigilmon_common::phrase::{split_notes, with_notes};
 use vigilmon_common::plural::counted;
 use vigilmon_common::silence::{self, Silence};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{DAY, LATELY, Percent, Uptime};
+use vigilmon_common::uptime::{LATELY, Percent, Uptime};
 
 use super::STATUSES;
 use super::causes::Causes;
@@ -42,8 +41,6 @@ const ROW_TEXT_MAX: usize = 440;
 const VOTES_TITLE_MIN: usize = 30;
 /// With more regions, a row shows only the number of votes.
 const VOTE_MARKS_MAX: usize = 8;
-/// An expiry is marked this many days in advance, unless the monitor has its own thresholds.
-const EXPIRY_MARK_DAYS: u32 = 14;
 /// Longer label values are hashed in the `collapsed` parameter.
 const TOKEN_MAX: usize = 24;
 
@@ -121,8 +118,12 @@ pub(super) async fn sections(
     selection: &Selection,
 ) -> Result<Vec<Section>, PageError> {
     let ids = &selection.selected.ids;
-    let (views, bars) = tokio::join!(ctx.views(Some(ids)), HistoryBars::load(ctx, ids));
-    let mut rows = rows(ctx, query, selection, &views?, bars?);
+    let (views, expiring, bars) = tokio::join!(
+        ctx.views(Some(ids)),
+        ctx.expiring(ids),
+        HistoryBars::load(ctx, ids)
+    );
+    let mut rows = rows(ctx, query, selection, &views?, &expiring?, bars?);
     let mut take = |ids: &[MonitorId]| -> Vec<Row> {
         let found = ids.iter().filter_map(|id| rows.remove(id));
         let mut found: Vec<Row> = found.collect();
@@ -156,6 +157,7 @@ fn rows(
     query: &OverviewQuery,
     selection: &Selection,
     views: &HashMap<MonitorId, View>,
+    expiring: &HashMap<MonitorId, bool>,
     mut bars: HistoryBars,
 ) -> HashMap<MonitorId, Row> {
     let (ids, causes) = (&selection.selected.ids, &selection.causes);
@@ -177,7 +179,7 @@ fn rows(
         let readings = readings.get(&id).copied().unwrap_or_default();
         let expiry = readings
             .expires_at()
-            .map(|at| ExpiryTag::new(monitor, at, now));
+            .map(|at| ExpiryTag::new(monitor, at, expiring.get(&id) == Some(&true), now));
         let short_name = shortened(spec.name.as_str(), SELECT_LABEL_MAX);
         let target = shortened(&spec.kind.target(), TARGET_MAX);
         let target = display_target(&target, spec.invert);
@@ -266,19 +268,14 @@ fn silence_tag(
 }
 
 impl ExpiryTag {
-    fn new(monitor: &Monitor, expires_at: Time, now: Time) -> Self {
-        let warnings = monitor.spec.kind.expiry_warnings();
-        let threshold = warnings.map_or(Duration::ZERO, |warnings| {
-            let longest = warnings.given().into_iter().max();
-            longest.unwrap_or(DAY * EXPIRY_MARK_DAYS)
-        });
+    fn new(monitor: &Monitor, expires_at: Time, is_urgent: bool, now: Time) -> Self {
         let subject = match monitor.spec.kind.domain() {
             Some(_) => "domain",
             None => "certificate",
         };
         Self {
             text: format!("{subject} {}", certificate::expires_in(expires_at, now)),
-            is_urgent: !threshold.is_zero() && expires_at.since(now) <= threshold,
+            is_urgent,
         }
     }
 }
