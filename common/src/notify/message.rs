@@ -402,7 +402,8 @@ fn add_durations(message: &mut Message, incident: &IncidentPart) {
         _ if incident.resolution.as_deref() == Some("unobserved") => {
             message.add_fact("Open for", lasted);
         }
-        "regional" => message.add_fact("Regional outage for", lasted),
+        // It may have been global for most of this time.
+        "regional" => message.add_fact("Incident lasted", lasted),
         _ => message.add_fact("Down for", lasted),
     }
     if let Some(up) = incident.up_seconds.filter(|up| !up.0.is_zero()) {

@@ -136,7 +136,7 @@ fn a_regional_failure_is_labeled_regional() {
         "{widened}"
     );
     assert!(text(&mut incident, Narrowed).starts_with("REGIONAL: "));
-    assert!(text(&mut incident, Resolved).contains("Regional outage for: 4m 12s\n"));
+    assert!(text(&mut incident, Resolved).contains("Incident lasted: 4m 12s\n"));
 }
 
 #[test]

@@ -260,8 +260,12 @@ fn name(incident: &v1::Incident) -> String {
 fn headline(incident: &v1::Incident) -> String {
     let (name, status) = (name(incident), status(incident));
     let has_one_region = incident.regions.as_ref().is_some_and(|it| it.assigned == 1);
+    let is_narrowing = |it: &v1::Transition| it.kind() == v1::TransitionKind::Narrowed;
+    let was_global =
+        incident.scope() == v1::Scope::Regional && incident.transitions.iter().any(is_narrowing);
     match has_one_region || incident.heartbeat.is_some() {
         true => format!("{name}: incident {status}"),
+        false if was_global => format!("{name}: regional (was global) incident {status}"),
         false => format!("{name}: {} incident {status}", scope(incident.scope)),
     }
 }

@@ -14,7 +14,7 @@ use vigilmon_common::annotations::Annotations;
 use vigilmon_common::heartbeat::{Mark, PINGS_KEPT};
 use vigilmon_common::id::{AgentId, ChannelId, MonitorId};
 use vigilmon_common::incident::{
-    Evidence, Incident, IncidentStatus, RegionEvidence, Resolution, Subject, Transition,
+    Evidence, Incident, IncidentStatus, RegionEvidence, Resolution, Scope, Subject, Transition,
     TransitionKind,
 };
 use vigilmon_common::monitor::display_target;
@@ -274,7 +274,7 @@ fn build_page(
         monitor,
         target,
         status: incident.status.as_str(),
-        scope: incident.scope.as_str(),
+        scope: scope_text(incident),
         severity: incident.severity.as_str(),
         is_open: incident.is_open(),
         needs_acknowledgment: incident.status == IncidentStatus::Open,
@@ -313,6 +313,18 @@ fn build_page(
             .map(|it| ComparisonTable::new(it, directory)),
         steps: steps(incident, directory),
         deliveries,
+    }
+}
+
+/// The last scope alone would describe a global outage as a regional one.
+fn scope_text(incident: &Incident) -> &'static str {
+    let was_global = incident
+        .transitions
+        .iter()
+        .any(|it| it.kind == TransitionKind::Narrowed);
+    match incident.scope {
+        Scope::Regional if was_global => "regional (was global)",
+        scope => scope.as_str(),
     }
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::REGIONS;
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::{
@@ -181,4 +182,27 @@ fn a_new_monitor_is_checked_immediately_in_every_region() {
         let took = hit.at.saturating_duration_since(added);
         assert!(took < Duration::from_secs(5), "{took:?} in {}", hit.region);
     }
+}
+
+#[test]
+fn an_outage_whose_last_region_recovers_late_is_not_described_as_regional() {
+    const NARROW_AFTER: Duration = Duration::from_mins(1);
+    let (fixture, target) = (Fixture::start(), Target::start());
+    fixture.add_monitor("site", &target.url(), &[]);
+    target.behave(Behaviour::status(503));
+    let opened = fixture.wait_for("incident.opened", "site");
+    for region in ["us-east", "eu-west"] {
+        target.behave_in(region, Behaviour::healthy());
+    }
+    let show = || fixture.cli.ok(&["incident", "show", opened.incident()]);
+    wait::until_true_slow("the incident narrows", NARROW_AFTER + WAIT_TIMEOUT, || {
+        show().contains("narrowed")
+    });
+    assert!(
+        show().starts_with("site: regional (was global) incident"),
+        "{}",
+        show()
+    );
+    let page = Visitor::operator(&fixture.up).get(&format!("/incidents/{}", opened.incident()));
+    page.shows("regional (was global), ");
 }
