@@ -1,6 +1,7 @@
 //! Decides how an edit of a page moves outages and impacts, which are stored by key.
 //!
-//! They stay with their component when its members change. Between plain entries, they follow the monitor.
+//! They stay with their entry when its members change. Only a monitor that moves from one plain entry to
+//! another takes them along.
 
 use std::collections::BTreeSet;
 
@@ -48,22 +49,28 @@ impl<'a> Regrouping<'a> {
             .chain(former.iter().chain(current).filter(|it| it.is_combined()))
             .flat_map(|it| &it.keys)
             .collect();
-        let mut kept = BTreeSet::new();
-        for (before, after) in pairs {
-            kept.extend(
-                before
-                    .keys
-                    .iter()
-                    .filter(|it| after.keys.contains(it))
-                    .copied(),
-            );
+        let kept: BTreeSet<_> = pairs
+            .iter()
+            .flat_map(|(before, after)| before.keys.iter().filter(|it| after.keys.contains(it)))
+            .collect();
+        let has_moved = |key| !kept.contains(key) && current.iter().any(|it| it.keys.contains(key));
+        for &(before, after) in pairs
+            .iter()
+            .filter(|(before, after)| before.keys != after.keys)
+        {
             let mut keys = before.keys.iter().chain(&after.keys);
-            if before.keys != after.keys && keys.any(|it| combined_keys.contains(it)) {
-                regrouping.displaced.extend(&before.keys);
-                // Plain entries of the same monitor have the same state.
-                if current.iter().filter(|it| it.keys == after.keys).count() == 1 {
-                    regrouping.inherited.push((&before.keys, &after.keys));
-                }
+            if !keys.any(|it| combined_keys.contains(it)) && before.keys.iter().any(has_moved) {
+                continue;
+            }
+            regrouping.displaced.extend(&before.keys);
+            // Plain entries of the same monitor have the same state, and the other one keeps its own.
+            let has_other_entry = pairs.iter().any(|(other_before, other)| {
+                !other.has_name_of(after)
+                    && other.keys == after.keys
+                    && other_before.keys.iter().any(|it| after.keys.contains(it))
+            });
+            if !has_other_entry {
+                regrouping.inherited.push((&before.keys, &after.keys));
             }
         }
         regrouping.displaced.retain(|it| !kept.contains(it));
@@ -111,6 +118,11 @@ mod tests {
         for (before, after, affected, expected) in [
             ("a=API,b=Shop", "b=API,a=Shop", "API", "Shop"),
             ("a=API", "a=Old,b=API", "API", "Old"),
+            ("a=API,c=Shop", "b=API,c=Shop", "API", "API"),
+            ("a=API,b=Shop", "b=API", "API", "API"),
+            ("a=API,b=Shop", "b=API,b=Shop", "API", ""),
+            ("a=API,a=Search", "b=API,a=Search", "API", "API,Search"),
+            ("a=API,a=Search", "b=API,b=Search", "API", "API,Search"),
             ("a=API,b=Shop", "a=Shop,b=Shop", "API", "Shop"),
             ("a=API,b=Shop", "c=API,a=Shop,b=Shop", "API", "API"),
             ("a=API,c=API", "a=API,c=API,c=Database", "API", "API"),

@@ -6,21 +6,50 @@ use std::cmp::Reverse;
 use vigilmon_model::id::MonitorId;
 use vigilmon_model::time::Time;
 
-use super::{EntryStatus, TrackedOutage, Tracker};
+use super::{EntryStatus, Event, Mailings, Outage, TrackedOutage, Tracker};
 use crate::status_page::component::Regrouping;
 use crate::status_page::{self, Component, PublicStatus};
 
-impl Tracker {
+impl Mailings {
     /// Applies an edit of the page. An outage stays with its component, not with a member that has moved.
     #[doc(hidden)]
     pub fn regroup(&mut self, former: &[Component<'_>], current: &[Component<'_>]) {
-        let Regrouping {
+        let regrouping = Regrouping::new(former, current);
+        self.tracker.regroup(&regrouping);
+        for job in &mut self.jobs {
+            if let Event::OutagesStarted(outages) | Event::OutagesEnded(outages) = &mut job.event {
+                regroup_pending(outages, &regrouping);
+            }
+        }
+    }
+}
+
+fn regroup_pending(outages: &mut Vec<Outage>, regrouping: &Regrouping<'_>) {
+    let stored = outages.clone();
+    outages.retain(|it| !regrouping.displaced.contains(&it.watched));
+    for (before, after) in &regrouping.inherited {
+        let Some(outage) = stored.iter().find(|it| before.contains(&it.watched)) else {
+            continue;
+        };
+        for &watched in *after {
+            if outages.iter().all(|it| it.watched != watched) {
+                outages.push(Outage { watched, ..*outage });
+            }
+        }
+    }
+}
+
+impl Tracker {
+    fn regroup(
+        &mut self,
+        Regrouping {
             displaced,
             inherited,
-        } = Regrouping::new(former, current);
+        }: &Regrouping<'_>,
+    ) {
         let outages: Vec<_> = inherited
-            .into_iter()
-            .filter_map(|(before, after)| Some((self.outage_of(before)?, after)))
+            .iter()
+            .filter_map(|(before, after)| Some((self.outage_of(before)?, *after)))
             .collect();
         self.outages
             .retain(|it| !displaced.contains(&it.outage.watched));

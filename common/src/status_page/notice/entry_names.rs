@@ -51,6 +51,38 @@ impl PageDetails {
     }
 }
 
+impl PostDraft {
+    /// A warning if the post marks an entry that it does not list, because the two have the same monitor.
+    #[must_use]
+    pub fn shared_entries_warning(&self, page: &StatusPage) -> Option<String> {
+        let components = page.components();
+        let names = [&self.affects, &self.down, &self.recovered]
+            .into_iter()
+            .flatten();
+        let listed: BTreeSet<_> = names.map(|it| name_key(it)).collect();
+        let is_listed = |it: &Component<'_>| name_keys(it).any(|key| listed.contains(&key));
+        let (listed, others): (Vec<_>, Vec<_>) = components.iter().partition(|it| is_listed(it));
+        let marked = others
+            .into_iter()
+            .filter(|it| listed.iter().any(|listed| listed.keys == it.keys));
+        let marked = Vec::from_iter(marked.map(|it| page.label(it.first)));
+        (!marked.is_empty()).then(|| {
+            let names = marked.join("`, `");
+            format!("the post also marks `{names}`, because entries of the same monitor share their status")
+        })
+    }
+}
+
+/// The ways to specify an entry, in the form in which they are compared.
+fn name_keys(entry: &Component<'_>) -> impl Iterator<Item = String> {
+    let names = [
+        entry.first.name.clone(),
+        format!("{}/{}", entry.first.group, entry.first.name),
+    ];
+    let ids = entry.keys.iter().map(ToString::to_string);
+    names.into_iter().chain(ids).map(|it| name_key(&it))
+}
+
 /// The keys of entries, by `[GROUP/]PUBLIC NAME` or ID. Unknown and ambiguous ones are added to `problems`.
 fn find_entries(
     page: &StatusPage,
@@ -64,22 +96,16 @@ fn find_entries(
         problems.add(field, message, format!("list at most {ENTRIES_MAX}"));
         return ids;
     }
-    let spellings = |it: &Component<'_>| {
-        let names = [
-            it.first.name.clone(),
-            format!("{}/{}", it.first.group, it.first.name),
-        ];
-        Vec::from_iter(
-            names
-                .into_iter()
-                .chain(it.keys.iter().map(ToString::to_string))
-                .map(|it| name_key(&it)),
-        )
-    };
     let components = page.components();
     let entries: Vec<_> = components
         .iter()
-        .map(|it| (&it.keys, page.label(it.first), spellings(it)))
+        .map(|it| {
+            (
+                &it.keys,
+                page.label(it.first),
+                Vec::from_iter(name_keys(it)),
+            )
+        })
         .collect();
     for name in names.iter().map(|name| name.trim()) {
         let key = name_key(name);

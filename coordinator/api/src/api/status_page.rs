@@ -98,13 +98,14 @@ pub async fn create_post(
 ) -> Result<v1::StatusPagePost> {
     let reference = &request.r#ref;
     let (status, draft) = new_post(ctx, reference, request.post)?;
+    let shared = draft.shared_entries_warning(&ctx.status_page(reference)?.page);
     let post = ctx.publish_post(reference, status, draft).await?;
     let warning = ctx.status_page(reference).ok().and_then(|public| {
         let details = ctx.directory().page_details(public.page.id);
         details.warning(&public.posts, post.number)
     });
     Ok(v1::StatusPagePost {
-        warning: warning.unwrap_or_default(),
+        warning: Vec::from_iter(warning.into_iter().chain(shared)).join("; "),
         ..saved_post(ctx, reference, &post)
     })
 }

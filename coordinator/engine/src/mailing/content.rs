@@ -126,11 +126,11 @@ fn of_outages(outages: &[Outage], have_ended: bool, page: &StatusPage, texts: &T
     let mut names = Vec::new();
     let mut update = Update::default();
     let (mut seen, mut has_combined) = (HashSet::new(), false);
-    // A monitor may be listed in several groups.
+    // A monitor may have the same public name in several groups.
     for component in page
         .components()
         .iter()
-        .filter(|it| seen.insert(it.keys.clone()))
+        .filter(|it| seen.insert((it.keys.clone(), &it.first.name)))
     {
         let own = outages
             .iter()

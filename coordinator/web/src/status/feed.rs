@@ -71,7 +71,7 @@ pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Docume
         .entries
         .iter()
         .filter(|entry| seen.insert(&entry.keys))
-        .flat_map(|entry| of_entry(entry, texts, page.id));
+        .flat_map(|entry| of_entry(entry, &shared_label(entry, view, texts), texts, page.id));
     let mut items: Vec<Item> = outages.chain(posts).collect();
     items.extend(of_windows(view, texts, page.id));
     // The sort is stable, so the later of two updates in the same millisecond comes first.
@@ -179,9 +179,19 @@ fn of_post(
     }
 }
 
+/// The distinct public names of the entries that show the same monitor.
+fn shared_label(entry: &Entry, view: &View, texts: &Texts) -> String {
+    let mut seen = HashSet::new();
+    let same = view
+        .entries
+        .iter()
+        .filter(|it| it.keys == entry.keys && seen.insert(&it.name));
+    Vec::from_iter(same.map(|it| it.label.as_str())).join(&texts.list_separator)
+}
+
 /// The most recent outage updates of an entry, oldest first. Their IDs contain no name, so they survive
 /// renames.
-fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
+fn of_entry(entry: &Entry, label: &str, texts: &Texts, page: StatusPageId) -> Vec<Item> {
     let periods = &entry.uptime.periods;
     let mut items = Vec::new();
     let skipped = periods.len().saturating_sub(ITEMS_MAX);
@@ -200,13 +210,13 @@ fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
             "start",
             period.first,
             from,
-            texts.outage_started(&entry.label, entry.is_combined, &utc(from)),
+            texts.outage_started(label, entry.is_combined, &utc(from)),
         ));
         if let Some(to) = last.to {
             let length = Span { from, to }.length() + downtime_before(period, &periods[..index]);
             let update = match last.is_interrupted {
-                true => texts.outage_interrupted(&entry.label, &utc(to), length),
-                false => texts.outage_ended(&entry.label, &utc(to), length),
+                true => texts.outage_interrupted(label, &utc(to), length),
+                false => texts.outage_ended(label, &utc(to), length),
             };
             items.push(item("end", period.last, to, update));
         }

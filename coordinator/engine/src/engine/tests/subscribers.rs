@@ -14,6 +14,8 @@ use crate::engine::Handle;
 use crate::engine::mailings::EmailResult;
 use crate::engine::testkit::{Fixture, by, every, token_of};
 
+mod page_edits;
+
 fn email(name: &str) -> Email {
     Email::parse(&format!("{name}@example.com")).unwrap()
 }
@@ -24,6 +26,16 @@ async fn start() -> (Fixture, StatusPageId) {
     (fixture, page)
 }
 
+fn page_draft() -> StatusPageDraft {
+    StatusPageDraft {
+        slug: "acme".to_owned(),
+        title: "Acme".to_owned(),
+        monitors: vec!["job".to_owned()],
+        subscriptions: true,
+        ..StatusPageDraft::default()
+    }
+}
+
 /// Adds a page with the confirmed subscriber 1 and the pending subscriber 2.
 async fn add_page(engine: &Handle) -> StatusPageId {
     let job = HeartbeatDraft {
@@ -32,14 +44,7 @@ async fn add_page(engine: &Handle) -> StatusPageId {
     };
     let created = engine.create_heartbeat(by(), job, token_of("job")).await;
     created.unwrap();
-    let draft = StatusPageDraft {
-        slug: "acme".to_owned(),
-        title: "Acme".to_owned(),
-        monitors: vec!["job".to_owned()],
-        subscriptions: true,
-        ..StatusPageDraft::default()
-    };
-    let page = engine.save_status_page(by(), draft, None).await;
+    let page = engine.save_status_page(by(), page_draft(), None).await;
     let page = page.unwrap().id;
     for name in ["first", "second"] {
         engine.subscribe(page, email(name)).await.unwrap();

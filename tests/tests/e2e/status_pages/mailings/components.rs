@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use vigilmon_tests::background;
-use vigilmon_tests::command_line::{json, ok};
+use vigilmon_tests::command_line::{json, ok, words};
 use vigilmon_tests::visitor::Visitor;
 
 use super::Acme;
@@ -226,4 +226,45 @@ fn an_edit_never_moves_an_impact_to_another_component() {
     }
     set_entries(&acme, "private-c=Shop,private-b=Shop");
     assert_eq!(statuses(&visitor), ["up"]);
+}
+
+#[test]
+fn an_entry_keeps_its_outage_when_its_monitor_is_replaced() {
+    let (acme, visitor) = start(1);
+    let [old, _] = ["old", "new"].map(|name| add_member(&acme, name));
+    set_entries(&acme, "old=API");
+    ping(&old, "/fail");
+    acme.received(1, 1);
+    ok(&acme.cli, &format!("{POST} --down API"));
+    set_entries(&acme, "new=API");
+    assert_eq!(statuses(&visitor), ["down"]);
+    ok(&acme.cli, &format!("{POST} --recovered API"));
+    let resolution = acme.received(1, 4).subject;
+    assert!(
+        resolution.contains("API") && !resolution.contains("down"),
+        "{resolution}"
+    );
+}
+
+#[test]
+fn every_public_name_of_a_monitor_is_announced() {
+    let (acme, visitor) = start(1);
+    let url = add_member(&acme, "shared");
+    set_entries(&acme, "shared=Checkout,shared=Search,Other/shared=Search");
+    ping(&url, "/fail");
+    let subject = acme.received(1, 1).subject;
+    assert!(
+        subject.contains("Checkout") && subject.matches("Search").count() == 1,
+        "{subject}"
+    );
+    let titles = feed_titles(&visitor);
+    assert!(
+        titles.len() == 1 && titles[0].contains("Checkout, Search"),
+        "{titles:?}"
+    );
+
+    let post = |down: &str| acme.cli.run(&words(&format!("{POST} --down {down}"))).err;
+    let warning = post("Search");
+    assert!(warning.contains("also marks `Checkout`"), "{warning}");
+    assert!(!post("Search --down checkout").contains("warning"));
 }
