@@ -13,7 +13,7 @@ const USER: &str = "user@example.com";
 
 /// Fills in the main form, submits it, and waits for a page with the expected text.
 #[track_caller]
-fn submit(browser: &Browser, fields: &[(&str, &str)], expected: &str) {
+pub(crate) fn submit(browser: &Browser, fields: &[(&str, &str)], expected: &str) {
     for (id, value) in fields {
         browser.eval(&format!(
             "document.getElementById('{id}').value = {}",

@@ -25,6 +25,7 @@ mod reports;
 mod response_times;
 mod rotations;
 mod sign_up;
+mod single_sign_on;
 mod status_page;
 mod status_pages_form;
 mod subscribe;

@@ -29,6 +29,11 @@ impl Link {
             label: label.to_owned(),
         }
     }
+
+    /// Such a link needs the full referrer to skip the confirmation that protects against other sites.
+    pub(super) fn starts_single_sign_on(&self) -> bool {
+        self.path.starts_with("/account/oidc")
+    }
 }
 
 /// A form field. Passwords and codes have no value, so they are never sent back.
