@@ -77,7 +77,24 @@ impl Message {
     /// # Errors
     /// `bytes` is not such a message. `out` then ends with incomplete JSON.
     pub fn write(self, bytes: &[u8], hooks: &[Hook], out: &mut Vec<u8>) -> Result<(), Malformed> {
-        Encoder::new(bytes, hooks, out).object(self, bytes, None)
+        self.write_only(Selection::ALL, bytes, hooks, out)
+    }
+
+    /// Like [`write`](Self::write), but writes only the selected fields.
+    ///
+    /// # Errors
+    /// As for [`write`](Self::write).
+    #[doc(hidden)]
+    pub fn write_only(
+        self,
+        selection: &Selection,
+        bytes: &[u8],
+        hooks: &[Hook],
+        out: &mut Vec<u8>,
+    ) -> Result<(), Malformed> {
+        let mut encoder = Encoder::new(bytes, hooks, out);
+        encoder.selection = selection;
+        encoder.object(self, bytes, None)
     }
 
     /// Like [`write`](Self::write), but omits one field.

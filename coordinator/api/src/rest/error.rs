@@ -51,6 +51,19 @@ impl Failure {
         Self::invalid(&problems)
     }
 
+    pub(super) const fn status(&self) -> StatusCode {
+        self.status
+    }
+
+    pub(super) fn message(&self) -> &str {
+        &self.body.message
+    }
+
+    /// The body of its response.
+    pub(super) fn to_json(&self) -> String {
+        serde_json::json!(self.body).to_string()
+    }
+
     pub(super) fn header(self, name: HeaderName, value: String) -> Self {
         let header = Some(Box::new((name, value)));
         Self { header, ..self }

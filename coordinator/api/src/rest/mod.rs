@@ -29,6 +29,7 @@ mod hints;
 mod hosted;
 mod intent;
 mod keys;
+mod mcp;
 mod metrics;
 mod openapi;
 mod operation;
@@ -102,6 +103,9 @@ fn finish(result: Result<Response, Failure>) -> Response {
 impl Server {
     async fn handle(&self, request: Request) -> Result<Response, Failure> {
         let (head, body) = request.into_parts();
+        if mcp::serves(head.uri.path()) {
+            return mcp::respond(self, &head, body).await;
+        }
         let (operation, path) = router::find(&head.method, head.uri.path())?;
         let viewer = self.gateway.authenticate(&head.headers)?;
         self.limit_rate(&viewer)?;

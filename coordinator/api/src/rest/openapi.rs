@@ -13,7 +13,7 @@ use bytes::Bytes;
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 
 mod collections;
-mod document;
+pub(super) mod document;
 mod errors;
 mod examples;
 mod hosted;

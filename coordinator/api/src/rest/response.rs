@@ -39,7 +39,7 @@ pub(super) async fn write(
     Ok((operation.status, headers, body).into_response())
 }
 
-fn envelope(
+pub(super) fn envelope(
     operation: &Operation,
     message: &[u8],
     fields: &Selection,
@@ -58,7 +58,7 @@ fn envelope(
                 None => data.and_then(|()| output.write_except(list, message, hooks, &mut out)),
             }
         }
-        None => output.write(message, hooks, &mut out),
+        None => output.write_only(fields, message, hooks, &mut out),
     }
     .map_err(malformed)?;
     out.extend(b"}\n");

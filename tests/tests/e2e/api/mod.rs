@@ -1,6 +1,7 @@
 //! The gRPC and REST APIs.
 
 mod integrators;
+mod mcp;
 mod objectives;
 mod openapi;
 mod rest;

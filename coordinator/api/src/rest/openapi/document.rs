@@ -132,7 +132,7 @@ fn capitalized(text: &str) -> String {
 }
 
 /// The RPC's comment, unless the route responds with something other than the RPC.
-fn description(operation: &Operation) -> String {
+pub(in crate::rest) fn description(operation: &Operation) -> String {
     let comment = operation.rpc.description();
     let description = match operation.output {
         Output::Metrics => {
@@ -153,13 +153,18 @@ fn description(operation: &Operation) -> String {
     description.to_owned()
 }
 
+pub(in crate::rest) fn parameter_schema(field: &Field, schemas: &mut Schemas) -> Value {
+    let mut schema = field.parameter_schema(schemas);
+    // The signed parameters are counts, such as `page_size`.
+    if schema["minimum"].as_i64().is_some_and(i64::is_negative) {
+        schema["minimum"] = 0.into();
+    }
+    schema
+}
+
 fn parameters(operation: &Operation, schemas: &mut Schemas) -> Value {
     let mut parameter = |name: &str, place: &str, field: &Field| {
-        let mut schema = field.parameter_schema(schemas);
-        // The signed parameters are counts, such as `page_size`.
-        if schema["minimum"].as_i64().is_some_and(i64::is_negative) {
-            schema["minimum"] = 0.into();
-        }
+        let schema = parameter_schema(field, schemas);
         let mut description = field.description();
         if place == "path" {
             description.truncate(description.find(" If empty").unwrap_or(description.len()));

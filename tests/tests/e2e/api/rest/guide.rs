@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 
-use serde_json::{Deserializer, Value, json};
+use serde_json::{Deserializer, Value};
 use vigilmon_tests::dnsmasq::Dnsmasq;
 use vigilmon_tests::docs::{self, Reader};
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, REGIONS, Up};
-use vigilmon_tests::{background, programs, wait};
+use vigilmon_tests::{background, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
 
@@ -83,41 +83,6 @@ fn the_examples_work_in_order_and_print_what_is_shown() {
 }
 
 #[test]
-fn the_mcp_server_lists_open_incidents_and_its_token_cannot_write() {
-    let (up, reader) = (Up::start(&Options::coordinator()), Reader::new());
-    let cli = up.cli();
-    let ping = cli.ok(&["heartbeat", "add", "backup", "--every", "1h"]);
-    background::get(&format!("{}/fail", ping.trim())).unwrap();
-    let incident = cli.rows(&["incident", "list"]).remove(0)["id"].take();
-    let token = cli.json(&["token", "add", "--role", "viewer"])["token"].take();
-    let [server] = docs::blocks(PAGE, "python").try_into().unwrap();
-    // Even a reader who adds a write operation must not be able to use it.
-    reader.write(
-        "server.py",
-        &server.replace("OPERATIONS = {", "OPERATIONS = {'acknowledgeIncident', "),
-    );
-    let calls =
-        json!({"listIncidents": {"open_only": true}, "acknowledgeIncident": {"ref": incident}});
-    let client = reader
-        .plan("python")
-        .args([programs::tests().join("apps/integrators/call_mcp_tools.py")])
-        .args(["server.py", &calls.to_string()])
-        .env("VIGILMON_URL", up.url(""))
-        .env("VIGILMON_TOKEN", token.as_str().unwrap());
-    let output = client.command().output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    let output: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(output["tools"].as_array().unwrap().len(), 5, "{output}");
-    for (tool, is_error, text) in [
-        ("listIncidents", false, incident.as_str().unwrap()),
-        ("acknowledgeIncident", true, "permission denied"),
-    ] {
-        assert_eq!(output[tool]["is_error"], is_error, "{output}");
-        assert!(output[tool]["text"].to_string().contains(text), "{output}");
-    }
-}
-
-#[test]
 fn the_table_lists_every_command_that_calls_a_coordinator() {
     let reference = docs::page("reference/commands.md");
     let headings = reference.lines().filter(|line| line.starts_with('#'));
@@ -181,9 +146,9 @@ fn examples(page: &str) -> Vec<Example> {
                 script: format!("{script}\n"),
                 output: None,
             }),
+            // The MCP configuration has its own test.
+            ("json", text) if text.contains("mcpServers") => {}
             ("json", text) => examples.last_mut().unwrap().output = Some(text.parse().unwrap()),
-            // The MCP server has its own test.
-            ("python", _) => {}
             (language, _) => assert_eq!(language, "text", "this block would not be tested"),
         }
     }
