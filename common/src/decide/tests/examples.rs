@@ -1,12 +1,18 @@
-//! The examples of `docs/monitoring/quorum-and-incidents.md`.
+//! The examples of `docs/monitoring/quorum-and-incidents.md` and
+//! `docs/reference/incident-rules.md`.
 
 use vigilmon_model::duration::parse;
 
 use super::*;
 
+const PAGES: [&str; 2] = [
+    include_str!("../../../../docs/monitoring/quorum-and-incidents.md"),
+    include_str!("../../../../docs/reference/incident-rules.md"),
+];
+
 /// Returns the rows of each code block with this tag, split into words and without the header.
 fn examples(tag: &str) -> Vec<Vec<Vec<&'static str>>> {
-    let blocks = include_str!("../../../../docs/monitoring/quorum-and-incidents.md").split("```");
+    let blocks = PAGES.into_iter().flat_map(|page| page.split("```"));
     let rows = |block: &'static str| {
         block
             .lines()
