@@ -1,6 +1,7 @@
 //! Enforces the direction of dependencies between packages and between the coordinator's modules.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use crate::{assert_no_findings, files};
 
@@ -203,10 +204,12 @@ fn servers_reach_the_engine_and_the_stores_only_through_the_api_layer() {
         "api/src/rest",
         "web/src",
     ]
-    .map(|server| format!("coordinator/{server}/"));
+    .map(|server| format!("coordinator/{server}"));
     let mut findings = Vec::new();
     for file in files::rust().filter(|file| !file.is_test()) {
-        if servers.iter().any(|server| file.path.starts_with(server)) {
+        // A module is the file `NAME.rs` and the directory `NAME`.
+        let module = Path::new(&file.path).with_extension("");
+        if servers.iter().any(|server| module.starts_with(server)) {
             let allowed = [
                 "engine::metrics",
                 "store::keys",

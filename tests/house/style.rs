@@ -1,4 +1,4 @@
-//! Style checks for ignored tests and log messages.
+//! Style checks for file names, ignored tests and log messages.
 
 use proc_macro2::{TokenStream, TokenTree};
 use syn::spanned::Spanned;
@@ -9,6 +9,13 @@ use crate::files::{self, File};
 
 /// The macros that log.
 const LOGGING: &[&str] = &["trace", "debug", "info", "warn", "error", "event"];
+
+#[test]
+fn no_file_is_named_mod_rs() {
+    let paths = files::rust().map(|file| file.path);
+    let findings = Vec::from_iter(paths.filter(|path| path.ends_with("/mod.rs")));
+    assert_no_findings("move NAME/mod.rs to NAME.rs:", &findings);
+}
 
 #[test]
 fn no_test_is_ignored() {

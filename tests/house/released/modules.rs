@@ -65,6 +65,7 @@ impl Modules {
                     let items = match child.content {
                         Some((_, items)) => items,
                         None if file.exists() => parse(&file),
+                        // Checkouts of releases up to 0.5.0 have these.
                         None => parse(&directory.join("mod.rs")),
                     };
                     self.add(join(&path, &name), &directory, items);

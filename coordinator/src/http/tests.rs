@@ -11,12 +11,12 @@ use vigilmon_web::pages;
 #[test]
 fn every_route_is_found_below_the_path_of_a_public_url() {
     let sources = [
-        include_str!("../mod.rs"),
-        include_str!("../../../web/src/demo_page.rs"),
-        include_str!("../../../web/src/pages/auth/account.rs"),
-        include_str!("../../../web/src/pages/mod.rs"),
-        include_str!("../../../web/src/pages/project_path.rs"),
-        include_str!("../../../web/src/status/mod.rs"),
+        include_str!("../http.rs"),
+        include_str!("../../web/src/demo_page.rs"),
+        include_str!("../../web/src/pages/auth/account.rs"),
+        include_str!("../../web/src/pages.rs"),
+        include_str!("../../web/src/pages/project_path.rs"),
+        include_str!("../../web/src/status.rs"),
     ];
     let calls = sources
         .iter()
