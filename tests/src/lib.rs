@@ -27,7 +27,7 @@ pub mod wait;
 pub use mocks::{
     discord, health, rdap, receiver, services, slack, target, tls_server, websocket, workloads,
 };
-pub use product::{agent, cli, cluster, command_line, crowd, rest, shared_port, up, visitor};
+pub use product::{agent, cli, cluster, command_line, ping_load, rest, shared_port, up, visitor};
 pub use servers::{
     alertmanager, application, blackbox, database, dnsmasq, dovecot, mail, mariadb, mosquitto,
     nginx, oidc, postgres, proxies, redis, sshd, synapse,

@@ -4,7 +4,7 @@ pub mod agent;
 pub mod cli;
 pub mod cluster;
 pub mod command_line;
-pub mod crowd;
+pub mod ping_load;
 pub mod rest;
 pub mod shared_port;
 pub mod up;

@@ -2,13 +2,13 @@
 
 mod aging;
 mod backup;
-mod bed;
 mod conformance;
 mod copies;
 mod crash;
 mod damage;
 mod damaged_files;
 mod fencing;
+mod fixture;
 mod folder;
 mod format;
 mod growth;

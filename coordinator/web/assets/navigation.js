@@ -16,7 +16,7 @@ for (const menu of document.querySelectorAll(".switcher, #more")) {
 
 // A confirmation that floats above the page closes when the focus leaves it, so that it covers no focused element.
 document.addEventListener("focusin", ({ target }) => {
-  for (const popup of document.querySelectorAll(".monitor-header .deeds details[open]")) {
+  for (const popup of document.querySelectorAll(".monitor-header .button-row details[open]")) {
     if (target instanceof Node && !popup.contains(target)) popup.removeAttribute("open");
   }
 });

@@ -27,7 +27,7 @@ pub(crate) fn print() {
     let without = Timings::measure(&mut up);
 
     up.stop();
-    let past = Plan::new(programs::vigilmon("vigilmon-with-a-past"))
+    let past = Plan::new(programs::vigilmon("vigilmon-with-history"))
         .args([up.data().into_os_string(), DAYS.into()])
         .command()
         .output()

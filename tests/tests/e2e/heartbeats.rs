@@ -16,8 +16,8 @@ use vigilmon_tests::wait;
 
 use crate::fixture::{HOOK, WAIT_TIMEOUT};
 
-mod answers;
 mod as_code;
+mod cli_output;
 mod crashes;
 mod downtime;
 mod failure_output;
@@ -26,11 +26,11 @@ mod form;
 mod healthchecks;
 mod heartbeat_incidents;
 mod jobs;
-mod patient_snippets;
 mod promises;
 mod reports;
 mod schedules;
 mod secrets;
+mod snippet_retries;
 mod snippets;
 mod tokens;
 mod urls;

@@ -147,7 +147,7 @@ fn a_heartbeat_is_added_edited_and_pinged(fixture: &ProxyFixture, browser: &Brow
         status_is(browser, "up")
             && browser.eval("document.querySelectorAll('.pings > li').length") == 2
     });
-    browser.press(".deeds a.button");
+    browser.press(".button-row a.button");
     wait::until_true("the form shows the current interval", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('every')?.value") == "25h"
     });

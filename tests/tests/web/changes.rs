@@ -47,7 +47,7 @@ fn a_bulk_deletion_and_a_wrong_channel_edit_are_undone() {
     ok(&cli, "channel edit chat --webhook http://localhost:9/wrong");
     ok(&cli, "channel edit chat --tz Asia/Tokyo");
     browser.open(&up.url("/alerts/channels/chat"));
-    browser.press(".deeds a[href*='/changes']");
+    browser.press(".button-row a[href*='/changes']");
     wait_for_text(&browser, "h1", "Changes to chat");
     assert_eq!(
         browser.eval("document.querySelectorAll('.changes > li').length"),

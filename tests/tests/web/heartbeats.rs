@@ -175,7 +175,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/heartbeats/import"));
-    browser.press(".deeds a.button");
+    browser.press(".button-row a.button");
     wait::until_true("the form shows the current interval", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('every')?.value") == "25h"
     });
@@ -213,7 +213,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     );
 
     // Switch to a cron schedule, which hides the interval field.
-    browser.press(".deeds a.button");
+    browser.press(".button-row a.button");
     wait::until_true("the edit form is shown", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('edit') !== null") == true
     });

@@ -57,7 +57,7 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
     assert_eq!(browser.text(".trend output.shown"), "", "Escape closes it");
     browser.type_keys("\u{e010}");
     wait_for_text(&browser, ".trend output.shown", "p95");
-    assert_eq!(browser.text(".deeds .main"), "Edit");
+    assert_eq!(browser.text(".button-row .main"), "Edit");
 
     browser.press("form[action$='/silence'] button");
     wait_for_text(&browser, ".silences", "shop");

@@ -196,7 +196,7 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
     assert!(errors[0].contains("422"), "{errors:?}");
 
     // The edit form contains the stored logo.
-    browser.press(".deeds a[href$='/edit']");
+    browser.press(".button-row a[href$='/edit']");
     wait_for_heading(&browser, "Edit acme");
     assert!(browser.eval(logo).as_u64() > Some(133_000));
 }
@@ -207,7 +207,7 @@ fn a_conflicting_edit_shows_what_saving_would_change() {
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     create_page(&up, &browser, "Acme");
-    browser.press(".deeds a[href$='/edit']");
+    browser.press(".button-row a[href$='/edit']");
     wait_for_heading(&browser, "Edit acme");
 
     let other = Browser::start();

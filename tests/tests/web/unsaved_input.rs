@@ -99,7 +99,7 @@ fn a_comment_survives_the_acknowledgment_and_resolution_of_its_incident() {
 
     up.cli().ok(&["incident", "ack", &id]);
     wait::until_true("the page shows the acknowledgment", WAIT_TIMEOUT, || {
-        !browser.text(".deeds").contains("Acknowledge")
+        !browser.text(".button-row").contains("Acknowledge")
     });
     assert_eq!(value(&browser, "details[open] #note"), TEXT);
 

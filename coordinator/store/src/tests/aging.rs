@@ -11,7 +11,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::RETENTION;
 use vigilmon_common::uptime::{Mark, Marked, Span};
 
-use super::bed::{open_directory, opened};
+use super::fixture::{open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::{
     Change, EventRecord, HistoryNo, HistoryRecord, PendingId, RAW_RETENTION, RegionResult,

@@ -10,7 +10,7 @@ use vigilmon_common::incident::{IncidentLog, Resolution, Subject};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
-use super::bed::{Fixture, open_directory};
+use super::fixture::{Fixture, open_directory};
 use super::samples;
 use crate::backup::RestoreError;
 use crate::{Change, HistoryNo, HistoryRecord, PendingId, Plain, State, backup};

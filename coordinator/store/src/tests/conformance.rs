@@ -18,19 +18,19 @@ macro_rules! on_every_engine {
         mod memory {
             $(#[tokio::test]
             async fn $name() {
-                super::$name(&mut crate::tests::bed::Fixture::memory().await).await;
+                super::$name(&mut crate::tests::fixture::Fixture::memory().await).await;
             })*
         }
         mod with_postgres {
             $(#[tokio::test]
             async fn $name() {
-                super::$name(&mut crate::tests::bed::Fixture::postgres().await).await;
+                super::$name(&mut crate::tests::fixture::Fixture::postgres().await).await;
             })*
         }
         mod disk {
             $(#[tokio::test]
             async fn $name() {
-                super::$name(&mut crate::tests::bed::Fixture::disk().await).await;
+                super::$name(&mut crate::tests::fixture::Fixture::disk().await).await;
             })*
         }
     };

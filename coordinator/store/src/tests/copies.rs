@@ -10,7 +10,7 @@ use vigilmon_common::id::Epoch;
 use vigilmon_common::identity;
 use vigilmon_common::time::Time;
 
-use super::bed::{files_below, open_directory, opened};
+use super::fixture::{files_below, open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::fjall_tables::FjallTables;
 use crate::tables::Table;

@@ -14,7 +14,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked, Span, UptimeLog};
 use vigilmon_runtime::clock::SystemClock;
 
-use super::bed::{open_directory, opened};
+use super::fixture::{open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::{
     Change, DataDir, HistoryNo, HistoryStore, RegionResult, ResultQuery, StateStore, StoreError,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
 
-use super::bed::{copy, files_below, open_directory, opened};
+use super::fixture::{copy, files_below, open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::disk_history::DiskHistory;
 use crate::open::{create_atomically, open_allowing_missing_history};

@@ -10,7 +10,7 @@ use vigilmon_common::response_times::HOUR;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked, Span};
 
-use super::bed::{files_below, open_directory, opened};
+use super::fixture::{files_below, open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::fjall_tables::FjallTables;
 use crate::history::{day_of, month_of};

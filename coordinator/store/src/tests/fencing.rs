@@ -3,7 +3,7 @@
 use vigilmon_common::cluster::Member;
 use vigilmon_tests::database::Database;
 
-use super::bed::Leader;
+use super::fixture::Leader;
 use super::samples::{self, DAY_START, EPOCH};
 use crate::{Change, HistoryNo, StoreError};
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use super::bed::opened;
+use super::fixture::opened;
 use crate::{DataDir, DataDirError, FORMAT};
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::bed::Fixture;
+use super::fixture::Fixture;
 use super::samples::{self, DAY_START};
 use crate::{Change, HistoryNo, HistoryRecord, ResultQuery};
 

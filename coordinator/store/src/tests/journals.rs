@@ -13,7 +13,7 @@ use vigilmon_common::response_times::HOUR;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked};
 
-use super::bed::{copy, open_directory, opened};
+use super::fixture::{copy, open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::fjall_tables::FjallTables;
 use crate::tables::{Table, Tables};

@@ -7,7 +7,7 @@ use vigilmon_common::storage::retention::{INCIDENTS_RECENT, Retention};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked, Span};
 
-use super::bed::{Fixture, open_directory};
+use super::fixture::{Fixture, open_directory};
 use super::samples::{self, DAY_START};
 use crate::history::month_of;
 use crate::tables::Table;

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::bed::open_directory;
+use super::fixture::open_directory;
 use super::samples;
 use crate::sled_state::create_in_large_parts;
 use crate::{Change, HistoryRecord, Plain, State, StateStore, sled_state};

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use vigilmon_common::response_times::HOUR;
 
-use super::bed::files_below;
+use super::fixture::files_below;
 use super::samples::DAY_START;
 use crate::Entry;
 use crate::fjall_tables::FjallTables;

@@ -6,7 +6,7 @@ use sha2::{Digest, Sha256};
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 use vigilmon_common::time::Time;
 
-use super::bed::{files_below, open_directory};
+use super::fixture::{files_below, open_directory};
 use super::samples;
 use crate::secret::SecretKey;
 use crate::{Change, PingKeyRecord, backup};

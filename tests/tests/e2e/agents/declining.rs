@@ -8,8 +8,8 @@ use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::{namespaces, programs, wait};
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
+use crate::form_client::DashboardSession;
 use crate::regions_with_dns::{RegionsWithDns, SITE};
-use crate::visit::DashboardSession;
 
 /// Starts an agent with the default address policy in the region `vps`.
 fn remote_agent(fixture: &Fixture) -> Process {

@@ -8,8 +8,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::{namespaces, wait};
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
+use crate::form_client::DashboardSession;
 use crate::heartbeats::ping;
-use crate::visit::DashboardSession;
 
 /// Adds `copies` monitors for each check.
 fn apply(fixture: &Fixture, checks: &[String], copies: usize) {

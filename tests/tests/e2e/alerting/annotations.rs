@@ -8,7 +8,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
-use crate::visit::DashboardSession;
+use crate::form_client::DashboardSession;
 
 const DESCRIPTION: &str = "@oncall: <b>zebra</b> checkout\nRestart the workers.";
 const RUNBOOK: &str = "https://wiki.example.com/zebra?a=1&b=2";

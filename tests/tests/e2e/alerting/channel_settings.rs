@@ -10,7 +10,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
-use crate::visit::{DashboardSession, value};
+use crate::form_client::{DashboardSession, value};
 
 #[test]
 fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart() {

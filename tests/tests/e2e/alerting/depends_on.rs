@@ -9,7 +9,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
-use crate::visit::{DashboardSession, value};
+use crate::form_client::{DashboardSession, value};
 
 fn run(cli: &Cli, line: &str) -> Done {
     cli.run(&line.split(' ').collect::<Vec<_>>())

@@ -7,8 +7,8 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
+use crate::form_client::DashboardSession;
 use crate::operations::secrets::assert_no_secret_in_directory;
-use crate::visit::DashboardSession;
 
 fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()

@@ -5,8 +5,8 @@ use vigilmon_tests::command_line::{fails, ok};
 use vigilmon_tests::target::{Behaviour, Target};
 
 use crate::fixture::Fixture;
+use crate::form_client::DashboardSession;
 use crate::heartbeats::{HeartbeatFixture, ping};
-use crate::visit::DashboardSession;
 
 #[test]
 fn a_manual_check_updates_a_monitor_in_both_directions() {

@@ -6,7 +6,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 
 use crate::fixture::Fixture;
-use crate::visit::{DashboardSession, value};
+use crate::form_client::{DashboardSession, value};
 
 /// The fields that a simulated incident shares with a stored one, oldest incident first.
 fn periods(incidents: &[Value]) -> Vec<Value> {

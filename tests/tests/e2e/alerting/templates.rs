@@ -10,8 +10,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
+use crate::form_client::DashboardSession;
 use crate::operations::secrets::assert_no_secret_in_directory;
-use crate::visit::DashboardSession;
 
 const PAGE: &str = "reference/webhooks.md";
 

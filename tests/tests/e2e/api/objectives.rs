@@ -12,7 +12,7 @@ use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::WAIT_TIMEOUT;
-use crate::visit::DashboardSession;
+use crate::form_client::DashboardSession;
 
 const FILE: &str = "
 objectives:

@@ -13,7 +13,7 @@ use vigilmon_tests::{docs, ports, wait};
 
 use super::{Case, assert_cases};
 use crate::fixture::WAIT_TIMEOUT;
-use crate::visit::DashboardSession;
+use crate::form_client::DashboardSession;
 
 /// A password that is invalid in a URL unless it is encoded.
 const PASSWORD: &str = "hunter2@/#?";

@@ -10,7 +10,7 @@ use vigilmon_tests::target::Target;
 
 use super::{Case, add_monitor, assert_cases};
 use crate::fixture::Fixture;
-use crate::visit::DashboardSession;
+use crate::form_client::DashboardSession;
 
 #[test]
 fn an_open_port_causes_an_incident_that_shows_the_inversion() {

@@ -9,7 +9,7 @@ use vigilmon_tests::cli::Cli;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, Up};
 
-use crate::visit::{DashboardSession, fields};
+use crate::form_client::{DashboardSession, fields};
 
 const SECRET: &str = " 'hunter2=canary'";
 

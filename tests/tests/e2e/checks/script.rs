@@ -15,7 +15,7 @@ use vigilmon_tests::wait;
 
 use super::{Case, assert_cases};
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
-use crate::visit::DashboardSession;
+use crate::form_client::DashboardSession;
 
 /// A directory with the script `say`, which prints its input and exits with the parameter `code`.
 fn scripts() -> TempDir {

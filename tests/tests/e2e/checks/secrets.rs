@@ -10,8 +10,8 @@ use vigilmon_tests::authority::Authority;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, REGIONS, Up};
 
+use crate::form_client::{DashboardSession, fields};
 use crate::operations::secrets::assert_no_secret_in_directory;
-use crate::visit::{DashboardSession, fields};
 
 const SECRET: &str = "hunter2-canary";
 

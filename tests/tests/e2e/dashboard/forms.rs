@@ -8,7 +8,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::visitor::Visitor;
 
-use crate::visit::{DashboardSession, value};
+use crate::form_client::{DashboardSession, value};
 
 /// A substring of every secret in these tests.
 const SECRET: &str = "hunter2";

@@ -6,7 +6,7 @@ use std::fs;
 use std::time::{Duration, Instant, SystemTime};
 
 use serde_json::Value;
-use vigilmon_tests::crowd::{Crowd, Seen};
+use vigilmon_tests::ping_load::{PingLoad, Seen};
 use vigilmon_tests::up::Options;
 use vigilmon_tests::{background, wait};
 
@@ -33,19 +33,19 @@ fn acknowledged_pings_survive_crashes_under_load_without_false_alerts() {
     let urls: Vec<String> = (0..JOBS)
         .map(|job| fixture.add(&name(job), &["--every", &every]))
         .collect();
-    let crowd = Crowd::start(&urls, PING_DELAY);
+    let ping_load = PingLoad::start(&urls, PING_DELAY);
     let started = Instant::now();
     for kill in 1..=KILLS {
-        let before = crowd.answered();
+        let before = ping_load.answered();
         let load = JOBS * 10;
         wait::until_true("the jobs resume pinging", WAIT_TIMEOUT, || {
-            crowd.answered() >= before + load
+            ping_load.answered() >= before + load
         });
         wait_elapsed(Instant::now(), random_delay());
         fixture.up.process().kill();
-        let paused = crowd.pause();
+        let paused = ping_load.pause();
         fixture.up.start_again(&Options::coordinator());
-        for (job, seen) in crowd.seen().iter().enumerate() {
+        for (job, seen) in ping_load.seen().iter().enumerate() {
             let shown = fixture.show(&name(job));
             assert_pings_stored(&fixture, &shown, seen);
             assert_eq!(shown["status"], "up", "kill {kill}: {shown:#}");
@@ -57,11 +57,11 @@ fn acknowledged_pings_survive_crashes_under_load_without_false_alerts() {
         HEARTBEAT_INTERVAL + WAIT_TIMEOUT,
         || started.elapsed() > HEARTBEAT_INTERVAL,
     );
-    let before = crowd.answered();
+    let before = ping_load.answered();
     wait::until_true("all jobs are still pinging", WAIT_TIMEOUT, || {
-        crowd.answered() >= before + 10 * JOBS
+        ping_load.answered() >= before + 10 * JOBS
     });
-    drop(crowd);
+    drop(ping_load);
     assert_eq!(fixture.receiver.messages(crate::fixture::HOOK).len(), 0);
     let incidents = fixture.cli.rows(&["incident", "list"]);
     assert!(incidents.is_empty(), "{incidents:#?}");

@@ -4,7 +4,7 @@ use reqwest::header::HeaderMap;
 use vigilmon_tests::background;
 
 use super::{HeartbeatFixture, ping};
-use crate::visit::DashboardSession;
+use crate::form_client::DashboardSession;
 
 #[test]
 fn a_resolved_incident_shows_the_body_and_address_of_its_latest_failure() {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use http::Method;
 use vigilmon_common::heartbeat::{RUNS_MAX, STORED_A_SECOND};
-use vigilmon_tests::crowd::Crowd;
+use vigilmon_tests::ping_load::PingLoad;
 use vigilmon_tests::up::Options;
 use vigilmon_tests::{background, wait};
 
@@ -27,9 +27,9 @@ fn pings_above_a_hundred_per_second_are_coalesced_and_survive_a_crash() {
     let urls: Vec<String> = suffixes.map(|suffix| format!("{url}{suffix}")).into();
     let urls: Vec<String> = urls.into_iter().cycle().take(CLIENTS).collect();
     let started = Instant::now();
-    let crowd = Crowd::start(&urls, Duration::ZERO);
+    let ping_load = PingLoad::start(&urls, Duration::ZERO);
     wait::until_true("enough pings are acknowledged", WAIT_TIMEOUT, || {
-        crowd.answered() >= MIN_PINGS
+        ping_load.answered() >= MIN_PINGS
     });
     wait::until_true_slow(
         "a recent row aggregates several pings",
@@ -39,8 +39,8 @@ fn pings_above_a_hundred_per_second_are_coalesced_and_survive_a_crash() {
             rows.iter().any(|row| row["count"].as_u64() > Some(1))
         },
     );
-    let _paused = crowd.pause();
-    let acknowledged = u64::try_from(crowd.answered()).unwrap();
+    let _paused = ping_load.pause();
+    let acknowledged = u64::try_from(ping_load.answered()).unwrap();
     // The first and last seconds may be partial.
     let max_rows = (started.elapsed().as_secs() + 2) * MAX_ROWS_PER_SECOND;
     let before = fixture.show("busy");

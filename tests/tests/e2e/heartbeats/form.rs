@@ -3,7 +3,7 @@
 use vigilmon_tests::background::Answer;
 
 use super::HeartbeatFixture;
-use crate::visit::DashboardSession;
+use crate::form_client::DashboardSession;
 
 /// The edit form's fields for the heartbeat `job`, with the overrides in `typed`.
 fn form_fields<'a>(version: &'a str, typed: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {

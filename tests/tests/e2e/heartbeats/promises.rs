@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use http::Method;
 use vigilmon_tests::background::{self, send};
-use vigilmon_tests::crowd::Crowd;
+use vigilmon_tests::ping_load::PingLoad;
 use vigilmon_tests::wait;
 
 use super::{HeartbeatFixture, ping, pings, time, wait_elapsed};
@@ -150,17 +150,17 @@ fn get_head_post_and_put_count_with_any_body_and_content_type_at_every_url() {
 fn ping_latency_under_load_stays_far_below_client_timeouts() {
     let fixture = HeartbeatFixture::start();
     let url = fixture.add("busy", &["--every", "1h"]);
-    let crowd = Crowd::start(&vec![url; 64], Duration::ZERO);
+    let ping_load = PingLoad::start(&vec![url; 64], Duration::ZERO);
     let min_pings = 1_000;
     wait::until_true(
         "a thousand pings are acknowledged",
         WAIT_TIMEOUT * 2,
-        || crowd.answered() >= min_pings,
+        || ping_load.answered() >= min_pings,
     );
-    let paused = crowd.pause();
-    let seen = crowd.seen();
+    let paused = ping_load.pause();
+    let seen = ping_load.seen();
     drop(paused);
-    drop(crowd);
+    drop(ping_load);
     for job in &seen {
         assert_eq!(job.sent, job.answered.len() as u64, "{:?}", job.refused);
         assert!(job.slowest < CLIENT_TIMEOUT, "{:?}", job.slowest);

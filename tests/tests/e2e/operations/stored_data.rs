@@ -61,7 +61,7 @@ fn sample(format: u32, name: &str) -> PathBuf {
 
 fn recorded_output(format: u32) -> Value {
     let text =
-        std::fs::read_to_string(sample(format, "said.json")).expect("the sample file exists");
+        std::fs::read_to_string(sample(format, "output.json")).expect("the sample file exists");
     serde_json::from_str(&text).expect("the sample is JSON")
 }
 

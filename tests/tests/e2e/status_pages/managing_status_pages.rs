@@ -466,7 +466,7 @@ fn public_names_can_contain_separators_in_flags_files_and_the_form() {
     assert_eq!(cli.json(&["status-page", "show", "acme"]), before);
 
     expected[2] = "nightly=Import, export";
-    let editor = crate::visit::DashboardSession::sign_in(&up, "editor");
+    let editor = crate::form_client::DashboardSession::sign_in(&up, "editor");
     let form = "/publish/pages/acme/edit";
     let typed = expected.join("\r\n");
     let saved = editor.submit_form(form, &editor.get(form), &[("monitors", &typed)]);

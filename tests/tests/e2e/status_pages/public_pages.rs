@@ -8,8 +8,8 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use vigilmon_tests::background::{ask, get, wait_for};
-use vigilmon_tests::crowd::Crowd;
 use vigilmon_tests::nginx::Nginx;
+use vigilmon_tests::ping_load::PingLoad;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{docs, ports, wait};
 
@@ -85,9 +85,12 @@ fn heavy_status_page_traffic_loses_no_ping() {
         shown["ping_url"].as_str().unwrap().to_owned()
     };
     let urls: Vec<String> = names.iter().map(url).collect();
-    let crowd = Crowd::start(&urls, Duration::from_millis(500));
+    let ping_load = PingLoad::start(&urls, Duration::from_millis(500));
     wait::until_true("all have pinged", WAIT_TIMEOUT, || {
-        crowd.seen().iter().all(|seen| !seen.answered.is_empty())
+        ping_load
+            .seen()
+            .iter()
+            .all(|seen| !seen.answered.is_empty())
     });
 
     let address = up.url("").replace("http://", "");
@@ -102,13 +105,13 @@ fn heavy_status_page_traffic_loses_no_ping() {
     let pages: Vec<usize> = pages.into_iter().map(|read| read.unwrap()).collect();
     // Check before pausing the jobs, whose heartbeats would be missed within seconds.
     assert_eq!(up.cli().rows(&["incident", "list"]), [json!(null); 0]);
-    let _paused = crowd.pause();
-    let seen = crowd.seen();
+    let _paused = ping_load.pause();
+    let seen = ping_load.seen();
     let slowest = seen.iter().map(|seen| seen.slowest).max().unwrap();
     println!(
         "{} pages for {READERS} readers; {} pings, the slowest answered in {slowest:?}",
         pages.iter().sum::<usize>(),
-        crowd.answered()
+        ping_load.answered()
     );
     assert!(pages.iter().all(|pages| *pages > 0));
     for seen in &seen {

@@ -6,7 +6,7 @@ use vigilmon_common::response_times::{HOUR, SteppedSpan};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Span;
 
-use super::super::bed::Fixture;
+use super::super::fixture::Fixture;
 use super::super::samples::{self, DAY_START};
 use super::on_every_engine;
 use crate::{Change, EventRecord, HistoryNo, HistoryRecord, PendingId, RAW_RETENTION, ResultQuery};

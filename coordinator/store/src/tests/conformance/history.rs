@@ -8,7 +8,7 @@ use vigilmon_common::incident::Subject;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Span;
 
-use super::super::bed::Fixture;
+use super::super::fixture::Fixture;
 use super::super::samples::{self, DAY_START};
 use super::on_every_engine;
 use crate::{

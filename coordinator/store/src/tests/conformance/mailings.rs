@@ -7,7 +7,7 @@ use vigilmon_common::status_page::mailing::{
 };
 use vigilmon_common::time::Time;
 
-use super::super::bed::Fixture;
+use super::super::fixture::Fixture;
 use super::super::samples;
 use super::on_every_engine;
 use crate::Change;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked};
 
-use super::super::bed::Fixture;
+use super::super::fixture::Fixture;
 use super::super::samples::{self, DAY_START};
 use super::on_every_engine;
 use crate::HistoryRecord;

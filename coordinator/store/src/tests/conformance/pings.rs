@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vigilmon_common::heartbeat::Ping;
 
-use super::super::bed::Fixture;
+use super::super::fixture::Fixture;
 use super::super::samples;
 use super::on_every_engine;
 use crate::{StoreError, StoredPing};

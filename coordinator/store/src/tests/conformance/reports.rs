@@ -6,7 +6,7 @@ use vigilmon_common::report::{ChannelReport, Frequency, ReportDraft};
 use super::on_every_engine;
 use crate::Change;
 use crate::record::state::read_reports;
-use crate::tests::bed::Fixture;
+use crate::tests::fixture::Fixture;
 
 on_every_engine! {
     a_report_is_kept_until_it_or_its_channel_is_removed

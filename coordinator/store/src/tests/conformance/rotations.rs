@@ -10,7 +10,7 @@ use vigilmon_common::time::Time;
 use super::on_every_engine;
 use crate::Change;
 use crate::record::state::{read_overrides, read_shift_notices};
-use crate::tests::bed::Fixture;
+use crate::tests::fixture::Fixture;
 use crate::tests::samples::{self, channel_id};
 
 on_every_engine! {

@@ -9,7 +9,7 @@ use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::status_page::notice::{Impact, PageDetails, PostDetails};
 use vigilmon_common::status_page::subscriber::Subscribers;
 
-use super::super::bed::Fixture;
+use super::super::fixture::Fixture;
 use super::super::samples::{self, EPOCH};
 use super::on_every_engine;
 use crate::{Change, CommitNo, HistoryNo, StoreError};

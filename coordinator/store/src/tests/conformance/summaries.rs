@@ -5,7 +5,7 @@ use std::time::Duration;
 use vigilmon_common::response_times::{HOUR, Points, SteppedSpan};
 use vigilmon_common::time::Time;
 
-use super::super::bed::Fixture;
+use super::super::fixture::Fixture;
 use super::super::samples::{self, DAY_START};
 use super::on_every_engine;
 use crate::{HistoryNo, RegionResult, SUMMARY_AGE};

@@ -7,7 +7,7 @@ use vigilmon_common::time::Time;
 
 use super::on_every_engine;
 use crate::record::state::read_removals;
-use crate::tests::bed::Fixture;
+use crate::tests::fixture::Fixture;
 use crate::undo::{
     Action, ChangeId, ChangeQuery, ChangeRecord, ChangeRetention, ChangedObject, EncodedVersion,
     ObjectKind, Removal,

@@ -8,7 +8,7 @@ use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 use super::on_every_engine;
 use crate::Change;
 use crate::record::state::read_partial_warnings;
-use crate::tests::bed::Fixture;
+use crate::tests::fixture::Fixture;
 use crate::tests::samples::{channel_id, monitor_id};
 
 on_every_engine! {

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 use vigilmon_tests::cluster::Cluster;
-use vigilmon_tests::crowd::Crowd;
 use vigilmon_tests::database::Database;
+use vigilmon_tests::ping_load::PingLoad;
 use vigilmon_tests::postgres::Postgres;
 use vigilmon_tests::{ports, wait};
 
@@ -90,11 +90,11 @@ fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
     );
 
     // More concurrent requests than one connection to the leader allows.
-    let crowd = Crowd::start(&vec![ping; 100], std::time::Duration::from_millis(200));
+    let ping_load = PingLoad::start(&vec![ping; 100], std::time::Duration::from_millis(200));
     wait::until_true("every job gets a response", WAIT_TIMEOUT, || {
-        crowd.seen().iter().all(|job| !job.answered.is_empty())
+        ping_load.seen().iter().all(|job| !job.answered.is_empty())
     });
-    assert!(crowd.seen().iter().all(|job| job.refused.is_empty()));
+    assert!(ping_load.seen().iter().all(|job| job.refused.is_empty()));
 }
 
 #[test]

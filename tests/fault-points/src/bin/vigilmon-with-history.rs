@@ -1,5 +1,5 @@
 //! Generates history for the monitors of a stopped coordinator, for the benchmarks:
-//! `vigilmon-with-a-past DATA DAYS`.
+//! `vigilmon-with-history DATA DAYS`.
 //!
 //! Each monitor gets one outage and one unobserved hour per week, and the coordinator one restart
 //! per day.

@@ -64,7 +64,7 @@ impl File {
         self.path.ends_with("/tests.rs")
             || self.path.ends_with("/testkit.rs")
             || self.path.contains("/tests/")
-            || self.path.starts_with("tests/house/")
+            || self.path.starts_with("tests/repository/")
             || self.path.starts_with("tests/sim/")
             || self.path.contains("/benches/")
     }

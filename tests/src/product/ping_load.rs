@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A set of pinging jobs, which stop when it is dropped.
-pub struct Crowd {
+pub struct PingLoad {
     jobs: Vec<Arc<Job>>,
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<()>>,
@@ -46,7 +46,7 @@ struct Shared {
     in_flight: RwLock<()>,
 }
 
-impl Crowd {
+impl PingLoad {
     /// Starts one job per URL, which sleeps for `interval` between pings.
     #[must_use]
     pub fn start(urls: &[String], interval: Duration) -> Self {
@@ -87,7 +87,7 @@ impl Crowd {
     }
 }
 
-impl Drop for Crowd {
+impl Drop for PingLoad {
     fn drop(&mut self) {
         self.shared.stopped.store(true, Ordering::Relaxed);
         for thread in self.threads.drain(..) {
@@ -189,14 +189,14 @@ mod tests {
     #[test]
     fn successful_pings_are_recorded_and_none_is_sent_while_paused() {
         let target = Target::start();
-        let crowd = Crowd::start(&[target.url(), target.url()], Duration::ZERO);
+        let ping_load = PingLoad::start(&[target.url(), target.url()], Duration::ZERO);
         let limit = Duration::from_secs(10);
         wait::until_true("more than 50 pings succeed", limit, || {
-            crowd.answered() > 50
+            ping_load.answered() > 50
         });
-        let quiet = crowd.pause();
-        let seen = crowd.seen();
-        assert_eq!(target.hits().len(), crowd.answered());
+        let quiet = ping_load.pause();
+        let seen = ping_load.seen();
+        assert_eq!(target.hits().len(), ping_load.answered());
         for seen in &seen {
             assert_eq!(
                 seen.answered.iter().copied().max(),
@@ -205,9 +205,9 @@ mod tests {
             );
         }
         drop(quiet);
-        let before = crowd.answered();
+        let before = ping_load.answered();
         wait::until_true("pings resume after the pause", limit, || {
-            crowd.answered() > before
+            ping_load.answered() > before
         });
     }
 }

@@ -26,7 +26,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
 
 const TEST_PACKAGES: &[&str] = &[
     "vigilmon-fault-points",
-    "vigilmon-house",
+    "vigilmon-repository-checks",
     "vigilmon-sim",
     "vigilmon-test-runner",
     "vigilmon-tests",

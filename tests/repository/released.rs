@@ -15,7 +15,7 @@ use self::modules::{ItemPath, Modules};
 use crate::{assert_no_findings, files};
 
 const PATHS_FILE: &str = "tests/tests/e2e/released_paths.rs";
-const INTERFACE_FILE: &str = "tests/house/released/interface.txt";
+const INTERFACE_FILE: &str = "tests/repository/released/interface.txt";
 
 /// The members of each released path.
 type Interface = BTreeMap<String, Members>;
