@@ -74,11 +74,16 @@ mod tests {
     const REDIRECT_TOKEN: &str = "FwoG/Zx9+Yd2Kq7Lr4Ts1Vb8Nm5Hc3Jp6Wa0Ue";
     const PASSWORD: &str = "password=Qz8Rt5Yk2Mw9Bn4Xc7Vd1Lf6";
 
-    fn assert_limited_and_masked(html: &str) {
+    fn secrets() -> SentSecrets {
         let mut secrets = SentSecrets::default();
         secrets.add(TOKEN);
         let parameters = [("X-Amz-Security-Token", REDIRECT_TOKEN)];
         secrets.add_redirect(&Url::parse_with_params("https://s3.test/", parameters).unwrap());
+        secrets
+    }
+
+    fn assert_limited_and_masked(html: &str) {
+        let secrets = secrets();
         for is_partial in [false, true] {
             let text = excerpt(html, is_partial, &secrets).unwrap_or_default();
             assert!(text.chars().count() <= CHARACTERS_MAX);
@@ -99,7 +104,9 @@ mod tests {
     fn a_token_that_markup_splits_is_masked() {
         for (start, end) in [TOKEN, REDIRECT_TOKEN, PASSWORD].map(|it| it.split_at(12)) {
             for markup in ["<wbr>", "<!-- -->", "<style>p {}</style>"] {
-                assert_limited_and_masked(&format!("<p>{start}{markup}{end}").repeat(200));
+                let html = format!("<p>{start}{markup}{end}").repeat(200);
+                assert_limited_and_masked(&html);
+                assert!(!excerpt(&html, false, &secrets()).unwrap().contains(end));
             }
         }
     }

@@ -4,6 +4,7 @@
 //! complete secrets are recognized, so pass the text before it is truncated.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
@@ -135,10 +136,10 @@ impl SentSecrets {
             it.text
                 .contains(|it: char| it.is_whitespace() || "<>&%+".contains(it))
         };
-        Self {
-            needles: self.needles.iter().filter(is_alterable).cloned().collect(),
-        }
-        .mask(html)
+        let needles = self.needles.iter().filter(is_alterable).cloned().collect();
+        // A tag ends the value of `password=`, so masking it here would reveal the part after the tag.
+        let passwords = passwords::in_urls(html, html.len(), false);
+        Self { needles }.mask_with(html, html.len(), false, passwords)
     }
 
     /// The first `characters` characters of `text`, masked.
@@ -228,8 +229,18 @@ impl SentSecrets {
     /// Masks the first `limit` bytes of `text`. The rest is read only to recognize a secret that
     /// starts before the limit.
     fn mask_start(&self, text: &str, limit: usize, is_partial: bool) -> String {
-        let mut limit = text.floor_char_boundary(limit);
+        let limit = text.floor_char_boundary(limit);
         let passwords = passwords::find(text, limit, is_partial);
+        self.mask_with(text, limit, is_partial, passwords)
+    }
+
+    fn mask_with(
+        &self,
+        text: &str,
+        mut limit: usize,
+        is_partial: bool,
+        passwords: Vec<Range<usize>>,
+    ) -> String {
         let longest = self.needles.iter().map(|needle| needle.text.len()).max();
         if longest.is_none() && passwords.is_empty() {
             return text[..limit].to_owned();

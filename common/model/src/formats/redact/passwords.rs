@@ -8,9 +8,11 @@ const URL_MAX: usize = 2048;
 const SEARCHED_MAX: usize = 256 * URL_MAX;
 /// Some JSON and HTML encoders escape slashes.
 const SEPARATORS: [&str; 3] = ["://", r":\/\/", ":&#x2F;&#x2F;"];
-const PARAMETER: &[u8] = b"password";
-/// The last is a quote within a JSON string.
-const QUOTES: [&str; 3] = ["'", "\"", "\\\""];
+const PARAMETERS: [&[u8]; 3] = [b"password", b"passwd", b"pwd"];
+/// Including their escaped forms in JSON and HTML.
+const QUOTES: [&str; 8] = [
+    "'", "\"", "\\\"", "&quot;", "&#34;", "&apos;", "&#39;", "&#x27;",
+];
 
 /// The passwords that start before `limit`. If the text `is_partial`, it may end within one.
 pub(super) fn find(text: &str, limit: usize, is_partial: bool) -> Vec<Range<usize>> {
@@ -19,7 +21,7 @@ pub(super) fn find(text: &str, limit: usize, is_partial: bool) -> Vec<Range<usiz
     found
 }
 
-fn in_urls(text: &str, limit: usize, is_partial: bool) -> Vec<Range<usize>> {
+pub(super) fn in_urls(text: &str, limit: usize, is_partial: bool) -> Vec<Range<usize>> {
     let (mut found, mut searched) = (Vec::new(), 0);
     for (at, _) in text[..limit].match_indices(':') {
         let Some(separator) = SEPARATORS.iter().find(|it| text[at..].starts_with(**it)) else {
@@ -61,32 +63,46 @@ fn in_user_info(url: &str, is_cut: bool, is_web: bool) -> Option<Range<usize>> {
     Some(user.len() + 1..user.len() + 1 + length)
 }
 
-/// The values of `password=`, in a query or a connection string. A quoted value ends at its quote.
+/// The values of `password=` and its short forms, in a query or a connection string.
 fn in_parameters(text: &str, limit: usize) -> Vec<Range<usize>> {
     let mut found: Vec<Range<usize>> = Vec::new();
     for (at, _) in text[..limit].match_indices('=') {
-        let name = text.as_bytes()[..at].last_chunk::<{ PARAMETER.len() }>();
+        let before = &text.as_bytes()[..at];
+        let is_name =
+            |name: &[u8]| before[at.saturating_sub(name.len())..].eq_ignore_ascii_case(name);
         // Skipping nested ones keeps the search linear.
         let is_nested = found.last().is_some_and(|it| at < it.end);
-        if is_nested || !name.is_some_and(|it| it.eq_ignore_ascii_case(PARAMETER)) {
+        if is_nested || !PARAMETERS.into_iter().any(is_name) {
             continue;
         }
-        let value = &text[at + 1..];
-        let quote = QUOTES.into_iter().find(|it| value.starts_with(it));
-        let rest = &value[quote.map_or(0, str::len)..];
-        // A quote that a delimiter follows closes the text around an empty value.
-        let quote = quote.filter(|_| !rest.starts_with([',', '}', ']', '>', ' ']));
-        let (value, length) = match quote {
-            Some(quote) => (rest, rest.find(quote)),
-            None => (
-                value,
-                value.find(|it: char| it.is_whitespace() || ";&\"<>".contains(it)),
-            ),
+        let rest = &text[at + 1..];
+        let quote = QUOTES.into_iter().find(|it| rest.starts_with(it));
+        let start = at + 1 + quote.map_or(0, str::len);
+        let value = &text[start..];
+        let length = match quote {
+            Some(quote) => closing_quote(value, quote),
+            None => value.find(|it: char| it.is_whitespace() || ";&\"<>".contains(it)),
         };
-        let start = text.len() - value.len();
         found.extend((start < limit).then_some(start..start + length.unwrap_or(value.len())));
     }
     found
+}
+
+/// The first quote that is neither doubled nor escaped, or the end of the line.
+fn closing_quote(value: &str, quote: &str) -> Option<usize> {
+    let mut at = 0;
+    loop {
+        let rest = &value[at..];
+        let escape = [quote, "\\"].into_iter().find(|it| {
+            rest.strip_prefix(it)
+                .is_some_and(|after| after.starts_with(quote))
+        });
+        at += match escape {
+            Some(escape) => escape.len() + quote.len(),
+            None if rest.starts_with(quote) || rest.starts_with('\n') => return Some(at),
+            None => rest.chars().next()?.len_utf8(),
+        };
+    }
 }
 
 #[cfg(test)]
@@ -101,6 +117,7 @@ mod tests {
             "redis://:…@cache and amqp://user@host:…@[::1]:5672",
             r#"{"dsn":"mysql:\/\/app:…@db\/shop","to":"a@b"}"#,
             "jdbc:postgresql://db:5432/shop?user=app&Password=…&sslpassword=…&ssl=true",
+            "Uid=app;Pwd=…;Database=shop or passwd=… db=shop",
             "redis:&#x2F;&#x2F;app:…@cache",
             "https://example.com/?next=ftp://a:…@files",
             "http://host:8080/@ana https://host/a:b@c http://[::1]:80/@a git://git@host:22/x",
@@ -121,17 +138,19 @@ mod tests {
             r#"Password="…";a"#,
             r#"{"e":"password=\"…\" a"}"#,
             "password='…",
+            "password='…\nnext line",
+            "<p>Password=&quot;…&quot;;a</p>",
+            "password=&#39;…&#39; a",
         ] {
-            assert_eq!(
-                SentSecrets::default().mask(&template.replace('…', "p; a&ß")),
-                template
-            );
+            for password in ["p; a&ß", ",x9k", "> a"] {
+                let text = template.replace('…', password);
+                assert_eq!(SentSecrets::default().mask(&text), template);
+            }
         }
-        for text in [
-            r#"{"dsn":"password=","a":"b"}"#,
-            "password= a",
-            "password=''",
-        ] {
+        for text in ["password='a''b' c", r"password='a\'b' c"] {
+            assert_eq!(SentSecrets::default().mask(text), "password='…' c");
+        }
+        for text in ["password= a", "password=''"] {
             assert_eq!(SentSecrets::default().mask(text), text);
         }
     }
