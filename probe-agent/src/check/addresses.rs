@@ -123,6 +123,7 @@ async fn attempt(
     };
     let peer = Peer {
         host: &server.host,
+        port: address.port(),
         insecure,
         any_name: false,
         own: &own,

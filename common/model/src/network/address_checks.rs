@@ -214,7 +214,8 @@ impl AddressChecks {
         confirmed.map(|text| Reason::new(ReasonCode::AddressFailing, text))
     }
 
-    /// False shortly after a proof, so that not every check pays for a route lookup.
+    /// False shortly after a proof, which saves most route lookups on an agent whose IPv6 works.
+    #[doc(hidden)]
     #[must_use]
     pub fn needs_ipv6_proof(&self, now: Duration) -> bool {
         self.ipv6_connected_at

@@ -106,6 +106,7 @@ impl<'a> Session<'a> {
         let target = self.target;
         let peer = Peer {
             host: target.address.host_str(),
+            port: target.address.port(),
             insecure: target.insecure,
             any_name: target.any_name,
             own: &target.options.own,

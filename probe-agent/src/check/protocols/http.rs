@@ -339,6 +339,7 @@ async fn send_hop(
     let own = certificates_for(host, connection);
     let peer = Peer {
         host,
+        port: hop.url.port_or_known_default().unwrap_or_default(),
         insecure: connection.insecure,
         any_name: false,
         own: &own,

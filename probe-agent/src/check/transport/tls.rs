@@ -56,6 +56,8 @@ pub(crate) struct Tls {
 pub(crate) struct Peer<'a> {
     /// The name that the certificate must cover.
     pub(crate) host: &'a str,
+    /// The target's port, also if the connection goes to a proxy.
+    pub(crate) port: u16,
     /// Whether certificate verification is skipped.
     pub(crate) insecure: bool,
     /// Whether a trusted certificate is accepted for any hostname.
@@ -160,7 +162,7 @@ impl Tls {
         let connected = connected.map_err(|error| {
             let rejection = verifier.rejection.get().cloned();
             rejection.unwrap_or_else(|| {
-                let is_https_port = trace.address.is_some_and(|it| it.port() == HTTPS_PORT);
+                let is_https_port = peer.port == HTTPS_PORT;
                 handshake_error::failed(&error, bare, is_https_port, client_auth.was_requested())
             })
         });
