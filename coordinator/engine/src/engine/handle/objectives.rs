@@ -26,10 +26,10 @@ const REUSE_FOR: Duration = Duration::from_secs(10);
 /// All objectives of a project with their figures, ordered by ID.
 pub type Measured = Arc<Vec<(Objective, Figures)>>;
 
-/// The latest calculations for the objectives' windows and for a month. It is locked during a
-/// calculation, so that concurrent requests share it.
+/// The latest calculations for the objectives' windows and for a month. Each is locked while it is
+/// calculated, so that concurrent requests share it.
 #[derive(Default)]
-pub(crate) struct FigureCache(Mutex<[Option<Calculation>; 2]>);
+pub(crate) struct FigureCache([Arc<Mutex<Option<Calculation>>>; 2]);
 
 struct Calculation {
     month: Option<Month>,
@@ -78,8 +78,8 @@ impl Handle {
     /// The history of an old month cannot be read.
     #[doc(hidden)]
     pub async fn measure_objectives(&self, month: Option<Month>) -> Result<Measured, CommandError> {
-        let mut cache = self.project.objective_figures.0.lock().await;
-        let cached = &mut cache[usize::from(month.is_some())];
+        let slot = &self.project.objective_figures.0[usize::from(month.is_some())];
+        let mut cached = Arc::clone(slot).lock_owned().await;
         let objectives = Vec::from_iter(self.directory.read().objectives().values().cloned());
         let now = self.context.clock.now();
         if let Some(cached) = cached
@@ -88,37 +88,30 @@ impl Handle {
         {
             return Ok(Arc::clone(&cached.measured));
         }
-        let measured = Arc::new(self.calculate_figures(objectives, month, now).await?);
-        *cached = Some(Calculation {
-            month,
-            finished_at: self.context.clock.now(),
-            measured: Arc::clone(&measured),
-        });
-        Ok(measured)
-    }
-
-    async fn calculate_figures(
-        &self,
-        objectives: Vec<Objective>,
-        month: Option<Month>,
-        now: Time,
-    ) -> Result<Vec<(Objective, Figures)>, CommandError> {
         let periods = Vec::from_iter(objectives.iter().map(|it| it.period(month, now)));
         let Some(from) = periods.iter().map(|it| it.from).min() else {
-            return Ok(Vec::new());
+            return Ok(Measured::default());
         };
         let Membership { watched, indexes } = self.membership(&objectives).await;
         let (members, ran) = self.copy_histories(watched, from, now).await?;
+        let clock = Arc::clone(&self.context.clock);
+        // The thread holds the lock and stores the result, so the retry of a canceled request reuses it.
         let combine = move || {
             let all = objectives.into_iter().zip(periods).zip(indexes);
-            Vec::from_iter(all.map(|((objective, period), indexes)| {
+            let measured = Arc::new(Vec::from_iter(all.map(|((objective, period), indexes)| {
                 let own = Vec::from_iter(indexes.into_iter().map(|index| &members[index]));
                 let figures = Figures::new(objective.target, period, &own, &ran, now);
                 (objective, figures)
-            }))
+            })));
+            *cached = Some(Calculation {
+                month,
+                finished_at: clock.now(),
+                measured: Arc::clone(&measured),
+            });
+            measured
         };
-        let figures = spawn_blocking(combine).await;
-        figures.map_err(|error| CommandError::Unavailable(error.to_string()))
+        let measured = spawn_blocking(combine).await;
+        measured.map_err(|error| CommandError::Unavailable(error.to_string()))
     }
 
     async fn membership(&self, objectives: &[Objective]) -> Membership {
@@ -134,21 +127,15 @@ impl Handle {
             watched: Vec::new(),
             indexes: vec![Vec::new(); objectives.len()],
         };
-        for index in 0..monitors.len().max(heartbeats.len()) {
-            if let Some(it) = monitors.get(index) {
-                found.add(
-                    objectives,
-                    &it.spec.labels,
-                    (it.id, &it.spec.name, it.created_at),
-                );
-            }
-            if let Some(it) = heartbeats.get(index) {
-                found.add(
-                    objectives,
-                    &it.spec.labels,
-                    (it.id, &it.spec.name, it.created_at),
-                );
-            }
+        let monitors = monitors.iter();
+        let monitors = monitors.map(|it| (&*it.spec.labels, (it.id, &it.spec.name, it.created_at)));
+        let heartbeats = heartbeats.iter();
+        let heartbeats =
+            heartbeats.map(|it| (&it.spec.labels, (it.id, &it.spec.name, it.created_at)));
+        // Collected, because a future cannot hold these closures across an await.
+        let all = Vec::from_iter(monitors.chain(heartbeats));
+        for (index, (labels, identity)) in all.into_iter().enumerate() {
+            found.add(objectives, labels, identity);
             if index % BATCH == 0 {
                 yield_now().await;
             }
