@@ -86,6 +86,18 @@ impl Failure {
     }
 }
 
+/// Whether the coordinator has an RPC, given its response to a request with an empty name.
+pub(crate) fn is_implemented<T>(response: Result<T, Status>) -> Result<bool, Failure> {
+    let Err(status) = response else {
+        return Ok(true);
+    };
+    match status.code() {
+        Code::NotFound | Code::InvalidArgument => Ok(true),
+        Code::Unimplemented => Ok(false),
+        _ => Err(status.into()),
+    }
+}
+
 impl From<Status> for Failure {
     fn from(status: Status) -> Self {
         if let Some(error) = ProxyError::from_status(&status) {

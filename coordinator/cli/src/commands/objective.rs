@@ -2,14 +2,13 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use tonic::Code;
 use vigilmon_common::uptime::report::Month;
 use vigilmon_proto::keys::OBJECTIVE;
 use vigilmon_proto::v1;
 
 use super::done;
 use crate::client::Client;
-use crate::failure::{Failure, exit};
+use crate::failure::{Failure, exit, is_implemented};
 use crate::flags::{Edited, EmptyText, Flags, non_empty};
 use crate::output::{self, Format};
 use crate::pages;
@@ -131,15 +130,14 @@ pub(super) async fn require_support(client: &Client) -> Result<(), Failure> {
         project: client.project.clone(),
         ..Default::default()
     };
-    match client.objectives().get_objective(request).await {
-        Err(status) if status.code() == Code::Unimplemented => Err(Failure::new(
-            exit::FAILED,
-            "the coordinator is too old to support objectives",
-            "upgrade the coordinator, or remove `objectives` from the file",
-        )),
-        // A newer coordinator rejects the empty name without calculating any figures.
-        Ok(_) | Err(_) => Ok(()),
+    if is_implemented(client.objectives().get_objective(request).await)? {
+        return Ok(());
     }
+    Err(Failure::new(
+        exit::FAILED,
+        "the coordinator is too old to support objectives",
+        "upgrade the coordinator, or remove `objectives` from the file",
+    ))
 }
 
 async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<(), Failure> {

@@ -3,13 +3,12 @@
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use tonic::Code;
 use vigilmon_common::zones;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel::Kind;
 
 use crate::client::Client;
-use crate::failure::{Failure, exit};
+use crate::failure::{Failure, exit, is_implemented};
 use crate::flags::Flags;
 use crate::{format, output};
 
@@ -114,10 +113,9 @@ pub(crate) async fn require_support(client: &Client) -> Result<(), Failure> {
         project: client.project.clone(),
         r#ref: String::new(),
     };
-    match client.channels().list_overrides(request).await {
-        Err(status) if status.code() == Code::Unimplemented => Err(unsupported()),
-        // A newer coordinator rejects the empty name.
-        Ok(_) | Err(_) => Ok(()),
+    match is_implemented(client.channels().list_overrides(request).await)? {
+        true => Ok(()),
+        false => Err(unsupported()),
     }
 }
 
