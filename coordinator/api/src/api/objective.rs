@@ -1,7 +1,7 @@
 //! The API methods that manage objectives and report their figures.
 
 use vigilmon_common::id::{ObjectiveId, ProjectId};
-use vigilmon_common::objective::{Figures, Objective, ObjectiveDraft};
+use vigilmon_common::objective::{Figures, Objective, ObjectiveDraft, check_count};
 use vigilmon_common::text::excerpt;
 use vigilmon_common::uptime::report::Month;
 use vigilmon_proto::convert::objective::{
@@ -60,9 +60,8 @@ pub async fn validate_update(ctx: &Editor, request: v1::UpdateObjectiveRequest) 
 }
 
 pub async fn delete(ctx: &Editor, request: v1::DeleteObjectiveRequest) -> Result<()> {
-    Ok(ctx
-        .remove_objective(&request.r#ref, etag(&request.etag))
-        .await?)
+    ctx.remove_objective(&request.r#ref, etag(&request.etag))
+        .await
 }
 
 /// Finds an objective by ID or name.
@@ -93,13 +92,15 @@ fn edited_draft(
 
 /// `own` is the ID of the edited objective, or empty.
 fn validate(ctx: &Viewer, draft: &ObjectiveDraft, own: &str) -> Result<()> {
-    let taken = names::in_use(ctx, Object::Objective, &draft.name, own);
+    let mut problems = names::in_use(ctx, Object::Objective, &draft.name, own);
+    let count = ctx.directory().objectives().len() + usize::from(own.is_empty());
+    problems.extend(check_count(count));
     let checked = draft.check(
         ObjectiveId::from_bytes([0; 16]),
         ProjectId::DEFAULT,
         ctx.now(),
     );
-    error::combine_problems(taken, checked)
+    error::combine_problems(problems, checked)
 }
 
 fn with_state(ctx: &Viewer, (objective, figures): &(Objective, Figures)) -> v1::Objective {

@@ -59,6 +59,15 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
     let opened = fixture.wait_for("incident.opened", "site");
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup");
+    fixture.cli.ok(&[
+        "objective",
+        "add",
+        "shop",
+        "--label",
+        "service=shop",
+        "--target",
+        "99.9",
+    ]);
     let audit = fixture.cli.rows(&["audit"]);
     let summary = fixture.cli.json(&["backup", file.to_str().unwrap()]);
     assert_eq!(summary["bytes"], fs::metadata(&file).unwrap().len());
@@ -100,6 +109,7 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
         ["other", "site", "witness"]
     );
     assert_eq!(names(&cli.rows(&["route", "list"])), ["all"]);
+    assert_eq!(names(&cli.rows(&["objective", "list"])), ["shop"]);
     assert_eq!(without_context(&cli.ok(&why_args)), explanation);
     assert!(!audit.is_empty() && cli.rows(&["audit"]).ends_with(&audit));
     let restored = cli.json(&["monitor", "show", "other"]);

@@ -44,6 +44,8 @@ struct Row {
     /// Above 1 if the budget is exceeded.
     spent_share: Option<f64>,
     is_exceeded: bool,
+    /// Whether the members are younger than a rolling window, so that its budget is still small.
+    is_growing: bool,
     /// A link to the incidents of each member, and its downtime.
     most_downtime: Vec<(Link, String)>,
     outages: usize,
@@ -79,7 +81,8 @@ impl Row {
         if figures.inactive_members > 0 {
             members += &format!(", {} inactive", figures.inactive_members);
         }
-        if budget.is_some() && uptime.span.from > period.from {
+        let is_partial = budget.is_some() && uptime.span.from > period.from;
+        if is_partial {
             members += &format!(", since {}", date_at(uptime.span.from, &zone));
         }
         let most_downtime = figures.most_downtime.iter().map(|(name, down)| {
@@ -112,6 +115,7 @@ impl Row {
             },
             spent_share: budget.map(spent_share),
             is_exceeded: budget.is_some_and(|it| it.remaining().is_err()),
+            is_growing: is_partial && month.is_none() && objective.window != Window::Month,
             most_downtime: most_downtime.collect(),
             outages: uptime.outages,
             incidents: incidents(("label", &labels)),
@@ -121,10 +125,11 @@ impl Row {
 }
 
 fn budget_text(budget: Budget) -> String {
-    let total = format_duration(budget.total);
+    let unbroken = |duration| format_duration(duration).replace(' ', "\u{a0}");
+    let total = unbroken(budget.total);
     match budget.remaining() {
-        Ok(left) => format!("{} left of {total}", format_duration(left)),
-        Err(over) => format!("{} over the budget of {total}", format_duration(over)),
+        Ok(left) => format!("{} left of {total}", unbroken(left)),
+        Err(over) => format!("{} over the budget of {total}", unbroken(over)),
     }
 }
 
