@@ -47,7 +47,7 @@ static TOOLS: [Tool; 7] = [
     ] },
     Tool { name: "explainIncident", page_size: 0, keys: &[] },
     Tool { name: "getUptime", page_size: 100, keys: &["name,uptime_percent,coverage_percent,down_seconds,outages"] },
-    Tool { name: "listObjectives", page_size: 100, keys: &["name,target,window,state"] },
+    Tool { name: "listObjectives", page_size: 100, keys: &["name,labels,target,window,state"] },
 ];
 
 impl Tool {

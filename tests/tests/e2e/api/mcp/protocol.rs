@@ -10,6 +10,9 @@ const STATELESS: (&str, &str) = (VERSION, "2026-07-28");
 const EARLIER: (&str, &str) = (VERSION, "2025-06-18");
 const CALL: (&str, &str) = ("mcp-method", "tools/call");
 
+/// The headers and body of a request, and the expected status and error code.
+type Case<'a> = (&'a [(&'a str, &'a str)], &'a str, u16, Option<i64>);
+
 fn plain(method: &str, params: &Value) -> String {
     json!({"jsonrpc": "2.0", "id": "a", "method": method, "params": params}).to_string()
 }
@@ -27,7 +30,7 @@ fn each_request_gets_its_status_and_error_code() {
     let up = Up::start(&Options::coordinator());
     let rest = Rest::admin(&up);
     let (ping, call) = (plain("ping", &json!({})), with_meta("tools/call"));
-    let cases: [(&[(&str, &str)], &str, u16, Option<i64>); _] = [
+    let cases: [Case<'_>; _] = [
         (&[("origin", "https://other.test")], &ping, 403, None),
         (&[("origin", "null")], &ping, 403, None),
         (&[("origin", &up.url("")), EARLIER], &ping, 200, None),
