@@ -18,9 +18,9 @@ impl Object {
             return true;
         }
         self.warn(format!(
-        "the TLS server name is {host} instead of {name}; to keep it, make {name} the target and \
-         set `connect_to` to the server's IP address"
-    ));
+            "the TLS server name is {host} instead of {name}; to keep it, make {name} the target \
+             and set `connect_to` to the server's IP address"
+        ));
         false
     }
 

@@ -79,12 +79,14 @@ fn longest_first(days: BTreeSet<u64>) -> Vec<Duration> {
 }
 
 /// Copies only custom thresholds. Unlike Vigilmon's, the defaults of Uptime Kuma ignore the lifetime of a
-/// certificate, and would warn about timely renewals.
-pub(super) fn enable_cert_warn(tables: &Tables, monitor: &mut Object) {
+/// certificate, and would warn about timely renewals. Returns false if the user removed all thresholds.
+pub(super) fn enable_cert_warn(tables: &Tables, monitor: &mut Object) -> bool {
     let thresholds = expiry_thresholds(tables, "tlsExpiryNotifyDays");
+    let has_thresholds = thresholds != [Duration::ZERO];
     if thresholds != longest_first(DEFAULT_EXPIRY_DAYS.into()) {
         monitor.options.set("cert_warn", thresholds);
     }
+    has_thresholds
 }
 
 /// Disables certificate expiry warnings, which Uptime Kuma sends only for HTTP and port monitors.

@@ -1,7 +1,5 @@
 //! Converts HTTP, keyword, JSON query and WebSocket monitors.
 
-use std::time::Duration;
-
 use serde_json::Value;
 use url::Url;
 
@@ -37,17 +35,14 @@ pub(super) fn request(
     if row.flag("ignore_tls") {
         monitor.options.set("insecure", true);
     }
-    if row.flag("expiry_notification") && !row.flag("ignore_tls") {
-        enable_cert_warn(tables, &mut monitor);
+    let warns = if row.flag("expiry_notification") && !row.flag("ignore_tls") {
+        enable_cert_warn(tables, &mut monitor)
     } else {
         disable_cert_warn(&mut monitor);
-    }
+        false
+    };
     let is_https = url.to_ascii_lowercase().starts_with("https:");
-    let is_silent = monitor
-        .options
-        .get("cert_warn")
-        .is_some_and(|it| *it == Duration::ZERO.into() || *it == vec![Duration::ZERO].into());
-    if is_https && is_silent && !row.flag("ignore_tls") {
+    if is_https && !warns && !row.flag("ignore_tls") {
         import.note(
             "HTTPS monitors without expiry notifications in Uptime Kuma send no certificate warnings; \
              to enable them, remove `cert_warn: 0s`",
