@@ -68,7 +68,7 @@ impl PostDraft {
         let marked = Vec::from_iter(marked.map(|it| page.label(it.first)));
         (!marked.is_empty()).then(|| {
             let names = marked.join("`, `");
-            format!("the post also marks `{names}`, because entries of the same monitor share their status")
+            format!("the post also marks `{names}`, because entries of the same monitor share their impacts")
         })
     }
 }
