@@ -81,6 +81,7 @@ finish() {
     ((code)) || printf '%s' "$epilogue"
     rm -rf "$scratch"
 }
-# SIGTERM runs this trap immediately. Bash would postpone a trap for TERM until the current command ends.
+# SIGTERM runs this trap immediately, and fails the current step. Bash would postpone a trap for TERM until
+# the current command ends.
 trap finish EXIT
 trap 'end_step stopped; exit 130' INT
