@@ -265,7 +265,7 @@ impl Texts {
     pub fn outage_started(&self, name: &str, is_combined: bool, time: &str) -> (String, String) {
         // The name is inserted last, because it may contain a placeholder.
         let fill = |text: &str| text.replace("{time}", time).replace("{name}", name);
-        // "API is down" would overstate the failure of one member.
+        // "API is down" would overstate the failure of one member, and does not fit several names.
         let title = match is_combined {
             true => format!("{}{}{name}", self.impact_label(Impact::Down), self.colon),
             false => fill(&self.started_title),

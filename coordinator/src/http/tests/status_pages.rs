@@ -477,7 +477,7 @@ async fn feed_entries(fixture: &Fixture, slug: &str, count: usize) -> Vec<[Strin
 async fn the_start_and_end_of_an_outage_are_separate_feed_entries_with_stable_ids() {
     let fixture = Fixture::start().await;
     let job = fixture.heartbeat("import").await;
-    let entries = ["import=Sync {span}", "Again/import"].map(str::to_owned);
+    let entries = ["import=Sync {span}", "Again/import=Sync {span}"].map(str::to_owned);
     let saved = page(&fixture, &entries, "Acme").await;
 
     fixture.get("x", &format!("/ping/{}/fail", job.token)).await;

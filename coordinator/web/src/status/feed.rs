@@ -71,7 +71,7 @@ pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Docume
         .entries
         .iter()
         .filter(|entry| seen.insert(&entry.keys))
-        .flat_map(|entry| of_entry(entry, &shared_label(entry, view, texts), texts, page.id));
+        .flat_map(|entry| of_entry(entry, &shared_labels(entry, view), texts, page.id));
     let mut items: Vec<Item> = outages.chain(posts).collect();
     items.extend(of_windows(view, texts, page.id));
     // The sort is stable, so the later of two updates in the same millisecond comes first.
@@ -180,18 +180,20 @@ fn of_post(
 }
 
 /// The distinct public names of the entries that show the same monitor.
-fn shared_label(entry: &Entry, view: &View, texts: &Texts) -> String {
+fn shared_labels<'a>(entry: &Entry, view: &'a View) -> Vec<&'a str> {
     let mut seen = HashSet::new();
     let same = view
         .entries
         .iter()
         .filter(|it| it.keys == entry.keys && seen.insert(&it.name));
-    Vec::from_iter(same.map(|it| it.label.as_str())).join(&texts.list_separator)
+    same.map(|it| it.label.as_str()).collect()
 }
 
 /// The most recent outage updates of an entry, oldest first. Their IDs contain no name, so they survive
 /// renames.
-fn of_entry(entry: &Entry, label: &str, texts: &Texts, page: StatusPageId) -> Vec<Item> {
+fn of_entry(entry: &Entry, labels: &[&str], texts: &Texts, page: StatusPageId) -> Vec<Item> {
+    let label = &labels.join(&texts.list_separator);
+    let is_combined = entry.is_combined || labels.len() > 1;
     let periods = &entry.uptime.periods;
     let mut items = Vec::new();
     let skipped = periods.len().saturating_sub(ITEMS_MAX);
@@ -210,7 +212,7 @@ fn of_entry(entry: &Entry, label: &str, texts: &Texts, page: StatusPageId) -> Ve
             "start",
             period.first,
             from,
-            texts.outage_started(label, entry.is_combined, &utc(from)),
+            texts.outage_started(label, is_combined, &utc(from)),
         ));
         if let Some(to) = last.to {
             let length = Span { from, to }.length() + downtime_before(period, &periods[..index]);

@@ -239,11 +239,13 @@ fn an_entry_keeps_its_outage_when_its_monitor_is_replaced() {
     set_entries(&acme, "new=API");
     assert_eq!(statuses(&visitor), ["down"]);
     ok(&acme.cli, &format!("{POST} --recovered API"));
-    let resolution = acme.received(1, 4).subject;
-    assert!(
-        resolution.contains("API") && !resolution.contains("down"),
-        "{resolution}"
-    );
+    // The resolution is due since the edit, so it can precede the second post.
+    acme.received(1, 4);
+    let subjects = Vec::from_iter(acme.inbox(1).into_iter().map(|it| it.subject));
+    let resolutions = subjects
+        .iter()
+        .filter(|it| it.contains("The outage of API has ended"));
+    assert_eq!(resolutions.count(), 1, "{subjects:?}");
 }
 
 #[test]
@@ -259,7 +261,7 @@ fn every_public_name_of_a_monitor_is_announced() {
     );
     let titles = feed_titles(&visitor);
     assert!(
-        titles.len() == 1 && titles[0].contains("Checkout, Search"),
+        titles.len() == 1 && titles[0].contains("Outage: Checkout, Search"),
         "{titles:?}"
     );
 
