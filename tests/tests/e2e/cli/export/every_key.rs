@@ -89,6 +89,7 @@ fn a_copy_differs_only_as_documented() {
         "/heartbeats",
         "/status-pages",
         "/silences",
+        "/objectives",
     ] {
         let expected = definitions(&original, path);
         assert_eq!(definitions(&copy, path), expected, "{path}");
