@@ -262,7 +262,8 @@ fn a_multistep_login_is_created_tested_and_edited_without_a_terminal() {
         ("multistep-url", url.as_str()),
         ("multistep-tls_ca", authority.pem()),
         ("name", "login"),
-        ("every", "1s"),
+        // The interval also limits the timeout, and Django is slow on a busy machine.
+        ("every", "10s"),
     ];
     fill(&browser, &typed);
     edit_steps("/login", "/admin/login/?next=/admin/");

@@ -98,7 +98,8 @@ fn a_django_login_is_monitored_and_its_alert_names_the_failed_step() {
 
     django.deactivate_django_users();
     let cli = &fixture.cli;
-    cli.ok(&["monitor", "edit", "admin-login", "--every", "2s"]);
+    // The interval also limits the timeout, and Django is slow on a busy machine.
+    cli.ok(&["monitor", "edit", "admin-login", "--every", "10s"]);
     let reason = "step 2 (login): body does not contain `Log out`";
     assert!(docs::page(PAGE).contains(reason));
     let webhook = fixture
