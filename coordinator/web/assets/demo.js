@@ -148,13 +148,13 @@ function site(state) {
   if (state.broken_in.length) return `The site is broken for ${state.broken_in.join(", ")} only.`;
   return "The site is healthy.";
 }
-let asked = false;
+let isRequestPending = false;
 
-function showDeeds() {
-  const may = (button, yes) => at(button).setAttribute("aria-disabled", String(!yes));
-  may("break", broken === "" || broken === "one" ? !asked : false);
-  may("break-one", broken === "" && !asked);
-  may("mend", Boolean(broken) && !asked);
+function updateButtons() {
+  const enable = (button, isEnabled) => at(button).setAttribute("aria-disabled", String(!isEnabled));
+  enable("break", broken === "" || broken === "one" ? !isRequestPending : false);
+  enable("break-one", broken === "" && !isRequestPending);
+  enable("mend", Boolean(broken) && !isRequestPending);
 }
 
 function showVerdict(status, text, site) {
@@ -168,13 +168,13 @@ function showVerdict(status, text, site) {
 
 function show(state) {
   const now = state.broken ? "all" : state.broken_in.length ? "one" : "";
-  if (broken !== now) asked = false;
+  if (broken !== now) isRequestPending = false;
   broken = now;
   one = state.one_region?.region ?? "";
   write(at("break-one"), `Break in ${state.one_region?.name ?? "one region"}`);
   document.body.classList.remove("lost");
   showVerdict(...verdict(state.monitors), site(state));
-  showDeeds();
+  updateButtons();
   fill(at("monitors"), "monitor-row", state.monitors, (m) => m.name, showMonitor);
   at("status-page").hidden = !state.status_page;
   at("status-page").setAttribute("href", state.status_page ?? "");
@@ -187,22 +187,22 @@ function show(state) {
 function lost() {
   document.body.classList.add("lost");
   broken = null;
-  asked = false;
+  isRequestPending = false;
   showVerdict("unknown", "Connection to the coordinator lost", "Reconnecting. The data below may be out of date.");
-  showDeeds();
+  updateButtons();
 }
 
 async function ask(button) {
   const what = button === "break-one" ? `break?region=${encodeURIComponent(one)}` : button;
   if (at(button).getAttribute("aria-disabled") === "true") return;
-  asked = true;
-  showDeeds();
+  isRequestPending = true;
+  updateButtons();
   try {
     const answer = await fetch(new URL(what, import.meta.url), { method: "POST", headers: { "x-vigilmon-demo": "1" } });
     if (!answer.ok) throw new Error(answer.statusText);
   } catch {
-    asked = false;
-    showDeeds();
+    isRequestPending = false;
+    updateButtons();
     write(at("site"), "The request to the coordinator failed. Try again.");
   }
 }
