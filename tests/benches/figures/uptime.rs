@@ -27,12 +27,12 @@ pub(crate) fn print() {
     let without = Timings::measure(&mut up);
 
     up.stop();
-    let past = Plan::new(programs::vigilmon("vigilmon-with-history"))
+    let generated = Plan::new(programs::vigilmon("vigilmon-with-history"))
         .args([up.data().into_os_string(), DAYS.into()])
         .command()
         .output()
         .expect("the command can be started");
-    assert!(past.status.success(), "{past:?}");
+    assert!(generated.status.success(), "{generated:?}");
     let with = Timings::measure(&mut up);
     println!("\nuptime: {MONITORS} monitors with {DAYS} days of history / without");
     let ratio = |what: &str, with: Duration, without: Duration| {
