@@ -8,13 +8,14 @@ use vigilmon_model::time::Time;
 
 use super::{EntryStatus, Event, Mailings, Outage, TrackedOutage, Tracker};
 use crate::status_page::component::Regrouping;
-use crate::status_page::{self, Component, PublicStatus};
+use crate::status_page::{self, Component, PageEntry, PublicStatus};
 
 impl Mailings {
     /// Applies an edit of the page. An outage stays with its component, not with a member that has moved.
     #[doc(hidden)]
-    pub fn regroup(&mut self, former: &[Component<'_>], current: &[Component<'_>]) {
-        let regrouping = Regrouping::new(former, current);
+    pub fn regroup(&mut self, former: &[PageEntry], current: &[PageEntry]) {
+        let [former, current] = [former, current].map(Component::all);
+        let regrouping = Regrouping::new(&former, &current);
         self.tracker.regroup(&regrouping);
         for job in &mut self.jobs {
             if let Event::OutagesStarted(outages) | Event::OutagesEnded(outages) = &mut job.event {

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 use vigilmon_common::id::{ProjectId, StatusPageId};
+use vigilmon_common::status_page::PageEntry;
 use vigilmon_common::status_page::mailing::{
     Confirmations, Job, Mailings, Next, Outcome, Progress,
 };
@@ -68,6 +69,8 @@ pub struct StalledPage {
 
 pub(super) struct PageMailings {
     pub(super) project: ProjectId,
+    /// The stored entries of the page, to which `mailings` refers.
+    entries: Vec<PageEntry>,
     pub(super) mailings: Arc<Mailings>,
     pub(super) progress: Progress,
     pub(super) confirmations: Confirmations,
@@ -86,9 +89,15 @@ pub(super) struct PageMailings {
 }
 
 impl PageMailings {
-    fn new(project: ProjectId, mailings: Mailings, progress: Progress) -> Self {
+    fn new(
+        project: ProjectId,
+        entries: Vec<PageEntry>,
+        mailings: Mailings,
+        progress: Progress,
+    ) -> Self {
         Self {
             project,
+            entries,
             mailings: Arc::new(mailings),
             progress,
             confirmations: Confirmations::default(),
@@ -130,6 +139,15 @@ impl PageMailings {
         None
     }
 
+    /// The mailings after an edit of the page, or `None` if its entries stay the same.
+    fn regrouped(&self, entries: &[PageEntry]) -> Option<Mailings> {
+        (self.entries != entries).then(|| {
+            let mut mailings = Mailings::clone(&self.mailings);
+            mailings.regroup(&self.entries, entries);
+            mailings
+        })
+    }
+
     /// Records an error that affects all of the page's emails.
     pub(super) fn stall(&mut self, error: String) {
         (self.is_stalled, self.last_error) = (true, error);
@@ -138,7 +156,8 @@ impl PageMailings {
 
 /// How a commit affects the mailings of a page.
 pub(super) enum PageEffect {
-    Enabled(ProjectId, Mailings),
+    Enabled(ProjectId, Vec<PageEntry>, Mailings),
+    Regrouped(Vec<PageEntry>, Mailings),
     Disabled,
     ConfirmationRequested,
 }
@@ -153,9 +172,11 @@ pub(crate) struct SharedMailings {
 impl SharedMailings {
     pub(super) fn load(state: &State) -> Self {
         let pages = state.mailings.iter().filter_map(|(id, mailings)| {
-            let project = state.status_pages.get(id)?.project;
+            let page = state.status_pages.get(id)?;
+            let (project, entries) = (page.project, page.entries.clone());
             let progress = state.mailing_progress.get(id).cloned().unwrap_or_default();
-            Some((*id, PageMailings::new(project, mailings.clone(), progress)))
+            let loaded = PageMailings::new(project, entries, mailings.clone(), progress);
+            Some((*id, loaded))
         });
         Self {
             pages: Arc::new(Mutex::new(pages.collect())),
@@ -176,8 +197,8 @@ impl SharedMailings {
         self.lock().get_mut(&id).map(access)
     }
 
-    /// Adds the changes that start or cancel the mailings of the pages that a commit saves or removes.
-    /// Pass the result to [`Self::committed`].
+    /// Adds the changes that start, regroup or cancel the mailings of the pages that a commit saves or
+    /// removes. Pass the result to [`Self::committed`].
     pub(super) fn prepare(
         &self,
         changes: &mut Vec<Change>,
@@ -188,10 +209,16 @@ impl SharedMailings {
             Change::PutStatusPage(page) => match (is_enabled(&page.id), page.subscriptions) {
                 (false, true) => {
                     let mailings = Mailings::new(page.posted, now);
-                    Some((page.id, PageEffect::Enabled(page.project, mailings)))
+                    let effect = PageEffect::Enabled(page.project, page.entries.clone(), mailings);
+                    Some((page.id, effect))
+                }
+                (true, true) => {
+                    let mailings = self.with(page.id, |it| it.regrouped(&page.entries))??;
+                    let effect = PageEffect::Regrouped(page.entries.clone(), mailings);
+                    Some((page.id, effect))
                 }
                 (true, false) => Some((page.id, PageEffect::Disabled)),
-                (true, true) | (false, false) => None,
+                (false, false) => None,
             },
             Change::RemoveStatusPage(id) if is_enabled(id) => Some((*id, PageEffect::Disabled)),
             Change::Subscriber(id, SubscriberChange::Put(it)) if it.confirmation_due => {
@@ -201,7 +228,9 @@ impl SharedMailings {
         };
         let effects: Vec<_> = changes.iter().filter_map(effect).collect();
         changes.extend(effects.iter().filter_map(|(id, effect)| match effect {
-            PageEffect::Enabled(_, it) => Some(Change::PutMailings(*id, Box::new(it.clone()))),
+            PageEffect::Enabled(.., it) | PageEffect::Regrouped(_, it) => {
+                Some(Change::PutMailings(*id, Box::new(it.clone())))
+            }
             PageEffect::Disabled => Some(Change::RemoveMailings(*id)),
             PageEffect::ConfirmationRequested => None,
         }));
@@ -211,10 +240,14 @@ impl SharedMailings {
     pub(super) fn committed(&self, effects: Vec<(StatusPageId, PageEffect)>) {
         for (id, effect) in effects {
             match effect {
-                PageEffect::Enabled(project, mailings) => {
-                    let page = PageMailings::new(project, mailings, Progress::default());
+                PageEffect::Enabled(project, entries, mailings) => {
+                    let page = PageMailings::new(project, entries, mailings, Progress::default());
                     self.lock().insert(id, page);
                     self.wake(id, true);
+                }
+                PageEffect::Regrouped(entries, mailings) => {
+                    let mailings = Arc::new(mailings);
+                    self.with(id, |it| (it.entries, it.mailings) = (entries, mailings));
                 }
                 PageEffect::Disabled => drop(self.lock().remove(&id)),
                 PageEffect::ConfirmationRequested => self.wake(id, true),
@@ -277,7 +310,7 @@ mod tests {
             let mailings = Mailings::new(0, Time::EPOCH);
             shared.committed(vec![(
                 page_id(page),
-                PageEffect::Enabled(project, mailings),
+                PageEffect::Enabled(project, Vec::new(), mailings),
             )]);
             shared.with(page_id(page), |it| it.is_urgent = false);
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use vigilmon_common::id::{MonitorId, StatusPageId};
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::status_page::mailing::{
-    Delivery, EntryStatus, Job, Mailings, Observation, Outcome,
+    Delivery, EntryStatus, Job, Mailings, Observation, Outcome, Tracker,
 };
 use vigilmon_common::status_page::{self, PublicStatus, StatusPage};
 use vigilmon_common::time::Time;
@@ -68,7 +68,7 @@ impl ProjectFleet<'_> {
             has_subscribers,
             notify_after: public.page.notify_after,
             posts: &public.posts,
-            entries: &self.observe(&public.page, &statuses, &mut mailings, now),
+            entries: &self.observe(&public.page, &statuses, &mut mailings.tracker, now),
             windows: &windows,
         };
         let dropped = mailings.review(&observation, &progress, now);
@@ -120,11 +120,6 @@ impl ProjectFleet<'_> {
             shared.lock().remove(&id);
             return Ok(None);
         };
-        // A pending job refers to the monitors of the page as it was last reviewed.
-        let reviewed = shared.with(id, |it| it.reviewed_page.clone()).flatten();
-        if reviewed.is_some_and(|it| it.page.entries != page.page.entries) {
-            self.review_page(id).await?;
-        }
         let details = self.directory.read().page_details(id);
         let selected = {
             let directory = self.directory.read();
@@ -265,12 +260,12 @@ impl ProjectFleet<'_> {
         self.directory.read().status_pages().get(&id).cloned()
     }
 
-    /// Applies any edit of the page to `mailings`, and returns the entries for their review.
+    /// The entries for the review of the mailings that `tracker` belongs to.
     fn observe(
         &self,
         page: &StatusPage,
         statuses: &[status_page::EntryStatus],
-        mailings: &mut Mailings,
+        tracker: &mut Tracker,
         now: Time,
     ) -> Vec<EntryStatus> {
         let open = LazyCell::new(|| latest_by_monitor(self.project.incidents.open()));
@@ -293,11 +288,8 @@ impl ProjectFleet<'_> {
             .as_ref()
             .map(|it| it.page.components())
             .unwrap_or_default();
-        let components = page.components();
-        mailings.regroup(&former, &components);
-        for component in components {
+        for component in page.components() {
             let members = component.places.iter().map(|it| statuses[*it]).collect();
-            let tracker = &mut mailings.tracker;
             entries.extend(tracker.observe(&component, &former, members, without_flapping, now));
         }
         entries.retain(|it| seen.insert(it.watched));

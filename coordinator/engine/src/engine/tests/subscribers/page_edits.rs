@@ -1,4 +1,5 @@
-//! Random edits of a status page during an outage. Each announced entry gets exactly one resolution.
+//! Random edits of a status page during an outage, some followed by a restart. Each announced entry gets
+//! exactly one resolution.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -180,6 +181,9 @@ async fn every_announced_entry_gets_exactly_one_resolution() {
             trial.review().await;
             trial.deliver().await;
             trial.edit().await;
+            if seed % 2 == 1 {
+                trial.fixture = trial.fixture.restart(Duration::ZERO).await;
+            }
         }
         trial.review().await;
         trial.deliver().await;
