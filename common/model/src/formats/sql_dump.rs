@@ -94,7 +94,7 @@ impl Parser {
     /// Reads the next line, with or without its line break.
     ///
     /// # Errors
-    /// The line belongs to a selected table, and is invalid.
+    /// The line is invalid, and may belong to a selected table.
     pub fn push(&mut self, line: &[u8]) -> Result<(), InvalidDump> {
         self.line += 1;
         let (line, number) = (line.trim_ascii(), self.line);
@@ -102,6 +102,10 @@ impl Parser {
             return Ok(());
         }
         self.is_complete = line.starts_with(TRAILER);
+        // Without backticks, no statement would match a selected table.
+        if line.starts_with(b"CREATE TABLE") && !line.contains(&b'`') {
+            return Err(InvalidDump::Syntax(number));
+        }
         let Some((statement, name)) = self.open.or_else(|| self.opened_by(line)) else {
             return Ok(());
         };

@@ -270,7 +270,10 @@ impl Input<'_> {
         let imported = match text.trim_start() {
             "" => Err("it is empty".to_owned()),
             start if start.starts_with('{') => kuma::import_backup(text),
-            _ => Err("it is not a SQLite database, an SQL dump or JSON".to_owned()),
+            _ => Err(
+                "it is not a SQLite database, JSON or an SQL dump with its comments; dump with the default options"
+                    .to_owned(),
+            ),
         };
         imported.map_err(|reason| {
             self.explain(

@@ -80,6 +80,7 @@ fn anything_that_could_lose_a_row_is_rejected_with_its_line() {
         ("INSERT INTO `a` (`id`, `text`) VALUES (1,'');", Syntax(6)),
         ("INSERT IGNORE INTO `a` VALUES (1,'');", Syntax(6)),
         ("REPLACE INTO `a` VALUES (1,'');", Syntax(6)),
+        ("CREATE TABLE \"b\" (", Syntax(6)),
         ("INSERT INTO `a` VALUES (1,0x41);", Syntax(6)),
         ("INSERT INTO `a` VALUES (1,'\\t');", Syntax(6)),
         ("INSERT INTO `a` VALUES (1,'two\nlines');", Syntax(6)),

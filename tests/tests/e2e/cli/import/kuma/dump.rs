@@ -87,6 +87,8 @@ fn a_dump_converts_like_the_same_configuration_in_sqlite_or_is_rejected_with_the
             "has unsupported syntax; dump one database with the default options",
         ),
         (dump("--replace").into(), "unsupported syntax"),
+        (usual.replace('`', "\"").into(), "unsupported syntax"),
+        (dump("--compact").into(), "dump with the default options"),
         (dump("--no-data").into(), "no monitors"),
     ] {
         let error = rejected("uptime-kuma", &content);
