@@ -28,25 +28,32 @@ const UNDONE_KEY: &str = "";
 /// The value of [`UNDONE_KEY`] for [`Cause::UndoneRestoration`].
 const RESTORATION: &str = "restoration";
 
-const KINDS: [(ObjectKind, pb::ObjectKind); 8] = [
-    (ObjectKind::Monitor, pb::ObjectKind::Monitor),
-    (ObjectKind::Heartbeat, pb::ObjectKind::Heartbeat),
-    (ObjectKind::Channel, pb::ObjectKind::Channel),
-    (ObjectKind::Route, pb::ObjectKind::Route),
-    (ObjectKind::StatusPage, pb::ObjectKind::StatusPage),
-    (ObjectKind::Silence, pb::ObjectKind::Silence),
-    (ObjectKind::Maintenance, pb::ObjectKind::Maintenance),
-    (ObjectKind::Objective, pb::ObjectKind::Objective),
-];
-
 fn kind_field(kind: ObjectKind) -> i32 {
-    let found = KINDS.iter().find(|(it, _)| *it == kind);
-    found.map_or(0, |(_, it)| (*it).into())
+    i32::from(match kind {
+        ObjectKind::Monitor => pb::ObjectKind::Monitor,
+        ObjectKind::Heartbeat => pb::ObjectKind::Heartbeat,
+        ObjectKind::Channel => pb::ObjectKind::Channel,
+        ObjectKind::Route => pb::ObjectKind::Route,
+        ObjectKind::StatusPage => pb::ObjectKind::StatusPage,
+        ObjectKind::Silence => pb::ObjectKind::Silence,
+        ObjectKind::Maintenance => pb::ObjectKind::Maintenance,
+        ObjectKind::Objective => pb::ObjectKind::Objective,
+    })
 }
 
 fn read_kind(field: i32) -> Result<ObjectKind, Invalid> {
-    let found = KINDS.iter().find(|(_, it)| i32::from(*it) == field);
-    required(found.map(|(it, _)| *it), "type that this version supports")
+    let kind = match pb::ObjectKind::try_from(field) {
+        Ok(pb::ObjectKind::Monitor) => Some(ObjectKind::Monitor),
+        Ok(pb::ObjectKind::Heartbeat) => Some(ObjectKind::Heartbeat),
+        Ok(pb::ObjectKind::Channel) => Some(ObjectKind::Channel),
+        Ok(pb::ObjectKind::Route) => Some(ObjectKind::Route),
+        Ok(pb::ObjectKind::StatusPage) => Some(ObjectKind::StatusPage),
+        Ok(pb::ObjectKind::Silence) => Some(ObjectKind::Silence),
+        Ok(pb::ObjectKind::Maintenance) => Some(ObjectKind::Maintenance),
+        Ok(pb::ObjectKind::Objective) => Some(ObjectKind::Objective),
+        Ok(pb::ObjectKind::Unspecified) | Err(_) => None,
+    };
+    required(kind, "type that this version supports")
 }
 
 fn unreadable(record: &'static str) -> impl Fn(Invalid) -> StoreError {

@@ -405,7 +405,9 @@ fn is_taken(ctx: &Editor, kind: ObjectKind, name: &str) -> bool {
         ObjectKind::Route => Object::Route,
         ObjectKind::StatusPage => Object::StatusPage,
         ObjectKind::Objective => Object::Objective,
-        _ => Object::Monitor,
+        ObjectKind::Monitor | ObjectKind::Heartbeat => Object::Monitor,
+        // An undo does not restore these.
+        ObjectKind::Silence | ObjectKind::Maintenance => return false,
     };
     !names::in_use(ctx, object, name, "").is_empty()
 }
