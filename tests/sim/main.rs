@@ -53,6 +53,7 @@ const REGRESSIONS: &[u64] = &[
     730,       // an outage joined a round that had found nothing
     1168,      // replayed votes opened an incident later
     1608,      // a clock that was set back delayed a fired step for the incoming member
+    1831,      // a digest's link covered a relapse that was recognized after the digest
     2352,      // an agent that was lost in the future kept its monitors
     2444,      // an incident was resolved during a replay
     4219,      // one replayed success resolved an incident

@@ -376,8 +376,13 @@ impl Body {
             (None, _) => data.heartbeat.as_ref().is_some_and(|it| it.state == "down"),
         };
         // A held payload has newer votes than its transition, and "up for now" is never held.
-        let was_held = self.timestamp != transition.at;
-        transition.kind == "flapping" && (was_held || is_down)
+        transition.kind == "flapping" && (self.is_delayed() || is_down)
+    }
+
+    /// Whether it was built after its transition, like that of a step, a reminder or a held notification.
+    pub(super) fn is_delayed(&self) -> bool {
+        let transition = self.data.transition.as_ref();
+        transition.is_some_and(|it| it.at != self.timestamp)
     }
 
     /// The bytes that are signed and sent.

@@ -10,7 +10,7 @@ use vigilmon_model::id::{ChannelId, ProjectId};
 use vigilmon_model::time::Time;
 
 use super::{payload, token, url};
-use crate::incident::Incident;
+use crate::incident::{Incident, TransitionKind};
 use crate::notify::body::Body;
 
 const PURPOSE: &[u8] = b"acknowledge digest\0";
@@ -71,15 +71,23 @@ impl DigestLink {
         let Some(page) = incident.last_page() else {
             return false;
         };
-        // A notification can wait in the outbox while its incident relapses. An escalation step has the
-        // number of an earlier transition, but describes the incident at the time of its payload.
-        let is_reported = |(seq, body): (u32, &str)| {
-            page.seq <= seq || Body::from_json(body).is_ok_and(|it| page.at < it.timestamp)
+        // A relapse is dated from its first failed check, which can precede its recognition by minutes.
+        // The time of the attempt therefore cannot show that the recipient knew of it.
+        let failed_at = incident.failed_at();
+        let mut reports = [Some(page), incident.last_failure()].into_iter().flatten();
+        let report = reports.find(|it| failed_at <= it.at);
+        // A notification can wait in the outbox while its incident relapses. An escalation step or a
+        // reminder has the number of an earlier transition, but reports the failure at the time of its payload.
+        let is_reported = match attempt.message {
+            Some((seq, body)) => {
+                report.is_some_and(|it| it.seq <= seq)
+                    || Body::from_json(body)
+                        .is_ok_and(|it| it.is_delayed() && failed_at < it.timestamp)
+            }
+            // Every notification reports at least the opening.
+            None => report.is_some_and(|it| it.kind == TransitionKind::Opened),
         };
-        has_arrived
-            && incident.is_open()
-            && incident.failed_at() <= attempt.at
-            && attempt.message.is_none_or(is_reported)
+        has_arrived && incident.is_open() && failed_at <= attempt.at && is_reported
     }
 }
 
@@ -97,10 +105,10 @@ pub(in crate::notify) fn of_open_incidents(bodies: &[Body]) -> impl Iterator<Ite
 mod tests {
     use super::super::tests::key;
     use super::*;
+    use crate::incident::Scope;
     use crate::incident::TransitionKind::{
         Acknowledged, Commented, Flapping, Narrowed, Opened, Resolved, Widened,
     };
-    use crate::incident::{Scope, TransitionKind};
     use crate::notify::testkit::{START, channel_id, incident, step};
 
     const SECOND: Duration = Duration::from_secs(1);
@@ -192,8 +200,65 @@ mod tests {
                     message,
                 };
                 assert_eq!(link(at).covers(attempt, &incident), is_covered, "{kind:?}");
+                let unlogged = LoggedAttempt {
+                    message: None,
+                    ..attempt
+                };
+                assert_eq!(link(at).covers(unlogged, &incident), is_covered, "{kind:?}");
             }
         }
+    }
+
+    #[test]
+    fn only_a_later_step_or_reminder_reports_a_relapse_that_had_no_page() {
+        let mut incident = incident(Scope::Global);
+        let mut body_after = |kind| {
+            step(&mut incident, kind);
+            let body = Body::of_transition(&incident, "https://example.org").unwrap();
+            (incident.seq(), body)
+        };
+        let (opening, comment) = (body_after(Opened), body_after(Commented));
+        // It began before the comment and the attempt, but may have been recognized after both.
+        let relapsed_at = comment.1.timestamp - SECOND * 5;
+        incident.up_spans.begin(relapsed_at - SECOND * 10);
+        incident.up_spans.relapse(relapsed_at);
+        let reminder = |at| Body::of_current_state("incident.reminder", &incident, "", at);
+        for (message, is_covered) in [
+            (None, false),
+            (Some(opening), false),
+            (Some(comment), false),
+            (
+                Some((1, reminder(relapsed_at - SECOND * 20).unwrap())),
+                false,
+            ),
+            (Some((1, reminder(relapsed_at + SECOND).unwrap())), true),
+        ] {
+            let message = message.map(|(seq, body)| (seq, body.to_json()));
+            let attempt = LoggedAttempt {
+                at: relapsed_at + SECOND * 10,
+                is_delivered: true,
+                message: message.as_ref().map(|(seq, body)| (*seq, body.as_str())),
+            };
+            let covers = link(attempt.at).covers(attempt, &incident);
+            assert_eq!(covers, is_covered, "{message:?}");
+        }
+    }
+
+    #[test]
+    fn a_narrowing_reports_the_failure_that_ended_a_flapping_hold() {
+        let mut incident = incident(Scope::Global);
+        step(&mut incident, Opened);
+        incident.up_spans.begin(START + SECOND * 10);
+        incident.up_spans.end(START + SECOND * 20);
+        step(&mut incident, Narrowed);
+        let body = Body::of_transition(&incident, "https://example.org").unwrap();
+        let (at, body) = (body.timestamp, body.to_json());
+        let attempt = LoggedAttempt {
+            at,
+            is_delivered: true,
+            message: Some((incident.seq(), &body)),
+        };
+        assert!(link(at).covers(attempt, &incident));
     }
 
     #[test]
