@@ -297,24 +297,29 @@ fn the_earlier_of_two_certificates_applies_for_50_results_or_a_day() {
     }
 }
 
+/// Whether a held notification of the warning is sent if it is released now.
+fn is_sent_after_hold(world: &mut World, warning: &Warning) -> bool {
+    let routing = testkit::routing(&[1], Vec::new());
+    let held = plan(warning, &[], &routing, &mut || 1).remove(0);
+    let fired = fire(
+        held,
+        &world.monitor.spec,
+        &mut world.state,
+        &routing,
+        world.now,
+    );
+    fired.state == RowState::Pending
+}
+
 #[test]
 fn a_warning_that_an_apparent_renewal_canceled_is_raised_again() {
     let mut world = World::up(monitor(1));
     world.certificate = Some(certificate(4));
     let [warning] = world.warnings_during(30, &Outcome::Up).try_into().unwrap();
-    let routing = testkit::routing(&[1], Vec::new());
-    let held = plan(&warning, &[], &routing, &mut || 1).remove(0);
     for (days, raised, is_sent) in [(79, 0, false), (4, 1, true), (79, 0, true), (4, 0, true)] {
         world.certificate = Some(certificate(days));
         assert_eq!(world.warnings_during(120, &Outcome::Up).len(), raised);
-        let fired = fire(
-            held.clone(),
-            &world.monitor.spec,
-            &mut world.state,
-            &routing,
-            world.now,
-        );
-        assert_eq!(fired.state == RowState::Pending, is_sent);
+        assert_eq!(is_sent_after_hold(&mut world, &warning), is_sent);
     }
 }
 
@@ -368,18 +373,6 @@ fn a_held_warning_is_canceled_when_no_agent_reports_the_revocation_and_can_be_ra
     let revoked_at = Some(world.now - DAY);
     (world.certificate, world.revoked_at) = (Some(certificate(200)), revoked_at);
     let [warning] = world.warnings_during(30, &Outcome::Up).try_into().unwrap();
-    let routing = testkit::routing(&[1], Vec::new());
-    let held = plan(&warning, &[], &routing, &mut || 1).remove(0);
-    let is_sent = |world: &mut World| {
-        let fired = fire(
-            held.clone(),
-            &world.monitor.spec,
-            &mut world.state,
-            &routing,
-            world.now,
-        );
-        fired.state == RowState::Pending
-    };
     for (reported, raised, expected) in [
         (revoked_at, 0, true),
         (None, 0, false),
@@ -387,10 +380,10 @@ fn a_held_warning_is_canceled_when_no_agent_reports_the_revocation_and_can_be_ra
     ] {
         world.revoked_at = reported;
         assert_eq!(world.warnings_during(120, &Outcome::Up).len(), raised);
-        assert_eq!(is_sent(&mut world), expected);
+        assert_eq!(is_sent_after_hold(&mut world, &warning), expected);
     }
     world.set_status(0, AgentStatus::Lost(world.now));
-    assert!(is_sent(&mut world));
+    assert!(is_sent_after_hold(&mut world, &warning));
 }
 
 #[test]
