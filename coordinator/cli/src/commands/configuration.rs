@@ -7,6 +7,7 @@ use clap::Args;
 use prost::Message;
 use serde_json::{Value, json};
 use tokio_stream::StreamExt;
+use vigilmon_common::notify::service::Service;
 use vigilmon_common::plural::counted;
 use vigilmon_proto::limits::CONFIGURATION_MAX;
 use vigilmon_proto::v1;
@@ -166,6 +167,7 @@ pub(crate) async fn export(
     let request = v1::ExportRequest {
         project: client.project.clone(),
         show_secrets: args.show_secrets,
+        all_channels: true,
     };
     let mut parts = client.configuration().export(request).await?.into_inner();
     let mut config = v1::Configuration::default();
@@ -183,6 +185,7 @@ pub(crate) async fn export(
         config.omitted.extend(part.omitted);
         config.redacted |= part.redacted;
     }
+    omit_unknown_channels(&mut config);
     let document = configuration::document(&config);
     let text = match format {
         Format::Json => serde_json::to_string_pretty(&document).map_err(|e| e.to_string()),
@@ -596,4 +599,46 @@ pub(super) fn step_json(step: &v1::ConfigStep) -> Value {
         "name": step.name,
         "changes": step.changes.iter().map(change).collect::<Value>(),
     })
+}
+
+/// Omits the channels of a newer coordinator that would be written without their type or a setting.
+fn omit_unknown_channels(config: &mut v1::Configuration) {
+    let is_unknown = |channel: &mut v1::Channel| match &channel.kind {
+        Some(v1::channel::Kind::Service(it)) => Service::named(&it.name)
+            .is_none_or(|known| it.settings.keys().any(|key| known.setting(key).is_none())),
+        kind => kind.is_none(),
+    };
+    let unknown = config.channels.extract_if(.., is_unknown);
+    let note = |it: v1::Channel| format!("channel {}: its export needs a newer CLI", it.name);
+    config.omitted.extend(unknown.map(note));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_channel_with_an_unknown_type_or_setting_is_omitted_with_a_note() {
+        let channel = |(name, service, setting): (&str, &str, &str)| v1::Channel {
+            name: name.to_owned(),
+            kind: Some(v1::channel::Kind::Service(v1::ServiceChannel {
+                name: service.to_owned(),
+                settings: [(setting.to_owned(), "x".to_owned())].into(),
+            })),
+            ..v1::Channel::default()
+        };
+        let channels = [
+            ("a", "ntfy", "url"),
+            ("b", "ntfy", "new"),
+            ("c", "new", "url"),
+        ];
+        let mut config = v1::Configuration {
+            channels: channels.map(channel).into(),
+            ..v1::Configuration::default()
+        };
+        omit_unknown_channels(&mut config);
+        assert_eq!(config.channels, [channel(channels[0])]);
+        let notes = ["b", "c"].map(|it| format!("channel {it}: its export needs a newer CLI"));
+        assert_eq!(config.omitted, notes);
+    }
 }

@@ -1,6 +1,7 @@
 //! The lifecycle of every collection.
 
 use serde_json::{Value, json};
+use vigilmon_tests::command_line::ok;
 use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
@@ -252,4 +253,38 @@ fn every_collection_can_be_managed() {
             .data(200);
         rest.get(&path).error(404);
     }
+}
+
+#[test]
+fn an_export_omits_the_channels_that_an_older_cli_cannot_write_only_for_that_cli() {
+    let (up, rest) = start();
+    let account = "AC0123456789abcdef0123456789abcdef";
+    let pushover = "--pushover apptoken --user-key userkey --priority 2";
+    for channel in [
+        format!(
+            "call --twilio-call {account} --access-token t --from +15551234567 --to +15557654321"
+        ),
+        format!("push {pushover}"),
+        format!("push-app {pushover} --acknowledge app"),
+    ] {
+        ok(&up.cli(), &format!("channel add {channel}"));
+    }
+    let export = |query: &str| {
+        let config = rest.get(&format!("/config{query}")).data(200);
+        let channels = config["channels"].as_array().unwrap().iter();
+        let names = Vec::from_iter(channels.map(|it| it["name"].as_str().unwrap()));
+        (names.join(" "), config["omitted"].to_string())
+    };
+    assert_eq!(export("").0, "call push push-app");
+    let (names, omitted) = export("?all_channels=false");
+    assert_eq!(names, "push");
+    assert!(
+        omitted.contains("channel call: ") && omitted.contains("channel push-app: "),
+        "{omitted}"
+    );
+    let file = ok(&up.cli(), "export");
+    assert!(
+        file.contains("twilio_call:") && file.contains("acknowledge: app"),
+        "{file}"
+    );
 }
