@@ -64,8 +64,20 @@ impl<'a> Roster<'a> {
     /// Returns a warning if an override has some, but not all, of a member's personal channels.
     #[must_use]
     pub fn partial_member_warning(&self, to: &[ChannelId]) -> Option<String> {
+        let omitted = self.omitted_channels(to);
+        (!omitted.is_empty()).then(|| {
+            format!(
+                "the override omits {}, so it notifies only some of a member's channels; if that \
+                 is not intended, replace it with one that has all of them",
+                abbreviated(omitted)
+            )
+        })
+    }
+
+    /// The names of the personal channels that `to` lacks, of each member that it has a part of.
+    pub(super) fn omitted_channels(&self, to: &[ChannelId]) -> BTreeSet<&'a str> {
         if self.members.contains_key(&set(to)) {
-            return None;
+            return BTreeSet::new();
         }
         // A member that is a subset is the same person, with fewer channels in another rotation.
         let is_personal = |id: ChannelId, member: &Member| {
@@ -79,13 +91,7 @@ impl<'a> Roster<'a> {
                 omitted.extend(missing.filter_map(|it| Some(self.channels.get(it)?.name.as_str())));
             }
         }
-        (!omitted.is_empty()).then(|| {
-            format!(
-                "the override omits {}, so it notifies only some of a member's channels; if that \
-                 is not intended, replace it with one that has all of them",
-                abbreviated(omitted)
-            )
-        })
+        omitted
     }
 
     fn members_with(&self, channel: ChannelId) -> impl Iterator<Item = &Member> {

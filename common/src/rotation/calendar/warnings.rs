@@ -11,6 +11,7 @@ use crate::fleet::coverage::abbreviated;
 use crate::notify::zone::Zone;
 use crate::rotation::clock::{Clock, DAY_MILLIS, format_instant, format_time};
 use crate::rotation::members::same_channels;
+use crate::rotation::roster::Roster;
 use crate::rotation::{DateTime, Override, member_text};
 
 const WEEK_MILLIS: i64 = 7 * DAY_MILLIS;
@@ -144,6 +145,35 @@ impl<'a> Calendar<'a> {
             format!(
                 "overrides still put removed members on call: {names}; remove the overrides that \
                  are no longer needed"
+            )
+        })
+    }
+
+    /// Returns a warning if members have gained channels that their overrides lack.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn partial_overrides_warning(
+        &self,
+        rotation: ChannelId,
+        before: &Calendar<'_>,
+        now: Time,
+    ) -> Option<String> {
+        let overrides = self.overrides.get(&rotation)?.unexpired(now);
+        let (old, new) = (Roster::new(before.channels), Roster::new(self.channels));
+        let mut gaps = Vec::new();
+        for one in overrides {
+            let omitted = &new.omitted_channels(&one.to) - &old.omitted_channels(&one.to);
+            gaps.extend(
+                omitted
+                    .iter()
+                    .map(|name| format!("{name} (override {})", one.id)),
+            );
+        }
+        let names = abbreviated(gaps.iter().map(String::as_str));
+        (!gaps.is_empty()).then(|| {
+            format!(
+                "overrides omit new channels of their members: {names}; to notify those too, replace \
+                 the overrides"
             )
         })
     }

@@ -314,6 +314,7 @@ fn plan_steps(
             let former = save.former.as_ref();
             for warning in leftovers
                 .into_iter()
+                .chain(calendar.partial_overrides_warning(id, &current.calendar(), now))
                 .chain(former.and_then(|it| after.former_members_warning(it)))
                 .chain(calendar.unused_members_warning(id))
             {

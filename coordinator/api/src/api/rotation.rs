@@ -166,7 +166,8 @@ pub(super) fn warnings_since(
     let (before, after) = (before.calendar(), current.calendar());
     let handoff = handoff_warning(rotation, &before, &after, now);
     let leftovers = after.leftover_overrides_warning(rotation, &before, now);
-    let warnings = [handoff, leftovers, former_members];
+    let partial = after.partial_overrides_warning(rotation, &before, now);
+    let warnings = [handoff, leftovers, partial, former_members];
     warnings.into_iter().flatten().collect()
 }
 

@@ -64,6 +64,32 @@ fn an_override_with_part_of_a_member_is_saved_with_a_warning() {
 }
 
 #[test]
+fn an_edit_warns_once_about_an_override_that_lacks_a_new_channel_of_its_member() {
+    let (up, receiver) = (Up::start(&Options::coordinator()), Receiver::start());
+    let cli = up.cli();
+    add_rotation(&cli, &receiver, "a-phone,b-phone");
+    ok(
+        &cli,
+        &format!("channel add b-call --webhook {}", receiver.url("b-call")),
+    );
+    ok(&cli, "on-call override primary --to b-phone --for 7d");
+    let warning = "overrides omit new channels of their members: b-call (override 1)";
+    let exported = ok(&cli, "export");
+    let file = up.folder().join("members.yaml");
+    std::fs::write(&file, exported.replace("- b-phone\n", "- b-call+b-phone\n")).unwrap();
+    let plan = cli.run(&["diff", "-f", file.to_str().unwrap()]);
+    let plan = words(&(plan.out + &plan.err)).join(" ");
+    assert!(plan.contains(warning), "{plan}");
+    let edited = printed(
+        &cli,
+        "channel edit primary --rotation a-phone,b-call+b-phone",
+    );
+    assert!(edited.contains(warning), "{edited}");
+    let edited = printed(&cli, "channel edit primary --shift 3d");
+    assert!(!edited.contains("overrides omit"), "{edited}");
+}
+
+#[test]
 fn statements_about_a_former_member_agree_with_a_real_system_incident() {
     const SYSTEM: &str = "route add system --event system --to primary";
     const OUTAGES: &str = "route add outages --to primary,team";
