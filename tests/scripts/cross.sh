@@ -29,11 +29,12 @@ build_arm64_std() {
     install -Dt "$cross/rust-$CROSS_RUST/lib/rustlib/$ARM64/lib" "$scratch/std/$ARM64"/debug/deps/*.rlib
 }
 
-# The C libraries need Apple's SDK, so their build scripts are overridden.
+# The C libraries need Apple's SDK, so their build scripts are replaced by the `cfg` flags that they would set.
 check_macos() {
     cargo metadata --locked --format-version 1 --filter-platform "$MACOS" | jq -r --arg target "$MACOS" '
         .packages[] | select(.name | IN("aws-lc-sys", "aws-lc-rs", "libmimalloc-sys"))
-        | "[target.\($target).\(.links)]", (select(.name == "aws-lc-sys") | "rustc-cfg = [\"universal\"]")
+        | "[target.\($target).\(.links)]",
+          (select(.name == "aws-lc-sys") | "rustc-cfg = [\"universal\", \"aws_lc_has_native_private_seed\"]")
     ' >"$scratch/macos.toml"
     LIBSQLITE3_SYS_USE_PKG_CONFIG=1 cargo check --locked "${cross_packages[@]}" --target "$MACOS" --config "$scratch/macos.toml"
 }
