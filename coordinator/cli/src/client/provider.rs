@@ -35,9 +35,11 @@ fn is_loopback(host: &Host<&str>) -> bool {
 fn loopback_provider() -> CryptoProvider {
     let mut provider = rustls::crypto::aws_lc_rs::default_provider();
     provider.secure_random = &SystemRandom;
-    // The other groups remain for a reverse proxy that does not support X25519.
+    // The other classical groups remain for a reverse proxy that does not support X25519. rustls
+    // generates a key for a post-quantum group wherever it is listed.
     let groups = &mut provider.kx_groups;
-    groups.retain(|group| group.name() != NamedGroup::X25519);
+    groups
+        .retain(|group| group.name() != NamedGroup::X25519 && !group.name().post_quantum_secure());
     groups.insert(0, &SystemRandom);
     provider
 }
@@ -92,6 +94,7 @@ impl ActiveKeyExchange for KeyPair {
 #[cfg(test)]
 mod tests {
     use rustls::crypto::aws_lc_rs::kx_group;
+    use rustls::{ClientConfig, ClientConnection, RootCertStore};
     use url::Url;
 
     use super::*;
@@ -103,6 +106,19 @@ mod tests {
         let theirs = kx_group::X25519.start_and_complete(ours.pub_key()).unwrap();
         let secret = ours.complete(&theirs.pub_key).unwrap();
         assert_eq!(secret.secret_bytes(), theirs.secret.secret_bytes());
+    }
+
+    #[test]
+    fn a_handshake_starts_without_a_post_quantum_key() {
+        const ML_KEM_KEY_BYTES: usize = 1184;
+        let config = ClientConfig::builder_with_provider(loopback_provider().into())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_root_certificates(RootCertStore::empty())
+            .with_no_client_auth();
+        let connection = ClientConnection::new(config.into(), "localhost".try_into().unwrap());
+        let written = connection.unwrap().write_tls(&mut Vec::new()).unwrap();
+        assert!((1..ML_KEM_KEY_BYTES).contains(&written), "{written}");
     }
 
     #[test]
