@@ -22,7 +22,7 @@ mod verifier;
 use std::sync::Arc;
 
 use rustls::client::Resumption;
-use rustls::{CipherSuite, ClientConfig};
+use rustls::{CipherSuite, ClientConfig, NamedGroup};
 use rustls_pki_types::{CertificateDer, ServerName, SignatureVerificationAlgorithm};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -76,7 +76,10 @@ impl Tls {
     /// an empty container.
     pub(crate) fn new(extra_roots: Vec<CertificateDer<'static>>) -> Result<Self, rustls::Error> {
         let mut provider = rustls::crypto::aws_lc_rs::default_provider();
-        provider.kx_groups.push(&p521::P521);
+        // As in browsers. By default, P-384 precedes X25519, and costs both sides several times as much.
+        let groups = &mut provider.kx_groups;
+        groups.sort_by_key(|group| group.name() == NamedGroup::secp384r1);
+        groups.push(&p521::P521);
         // As in browsers. Processors accelerate its hash, SHA-256, but not SHA-384.
         let suites = &mut provider.cipher_suites;
         suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
@@ -211,4 +214,20 @@ fn expiry(earliest: &Earliest, revoked_at: Option<Time>, host: &str, trace: &Tra
         None => earliest.validity.into(),
     };
     expiry.with_revocation(revoked_at.map(|at| Revocation::new(at, &server)).as_ref())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn x25519_is_the_preferred_classical_key_exchange() {
+        use NamedGroup::{X25519, X25519MLKEM768, secp256r1, secp384r1, secp521r1};
+        let tls = Tls::new(Vec::new()).unwrap();
+        let groups = tls.base.crypto_provider().kx_groups.iter();
+        assert_eq!(
+            Vec::from_iter(groups.map(|it| it.name())),
+            [X25519MLKEM768, X25519, secp256r1, secp384r1, secp521r1]
+        );
+    }
 }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use rustls::client::Resumption;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use rustls::{ClientConfig, ClientConnection, NamedGroup, RootCertStore, StreamOwned};
 
 use super::{CheckCost, Workload, https_site};
 use crate::usage;
@@ -58,8 +58,11 @@ fn tls(ca_file: &Path) -> ClientConfig {
     let cas = CertificateDer::pem_file_iter(ca_file).expect("the file exists");
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(cas.flatten());
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let mut tls = ClientConfig::builder_with_provider(provider)
+    let mut provider = rustls::crypto::aws_lc_rs::default_provider();
+    // The same key exchange as the other clients.
+    let groups = &mut provider.kx_groups;
+    groups.sort_by_key(|group| group.name() == NamedGroup::secp384r1);
+    let mut tls = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
         .expect("the provider supports the default TLS versions")
         .with_root_certificates(roots)
