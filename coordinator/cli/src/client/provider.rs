@@ -2,10 +2,10 @@
 //!
 //! AWS-LC spends about 50 ms collecting CPU jitter entropy before it returns its first random byte. For a
 //! coordinator on loopback, the CLI takes its random bytes from the operating system instead. This works
-//! only for X25519, so connections to other hosts keep the default provider and its post-quantum
-//! key exchange.
+//! only for classical groups, so connections to other hosts keep the default provider and its
+//! post-quantum key exchange.
 
-use aws_lc_rs::agreement::{self, PrivateKey, UnparsedPublicKey, X25519};
+use aws_lc_rs::agreement::{self, ECDH_P384, PrivateKey, UnparsedPublicKey};
 use rustls::crypto::{
     ActiveKeyExchange, CryptoProvider, GetRandomFailed, SecureRandom, SharedSecret,
     SupportedKxGroup,
@@ -13,6 +13,9 @@ use rustls::crypto::{
 use rustls::{Error, NamedGroup, PeerMisbehaved};
 use url::Host;
 use vigilmon_runtime::{random, tls};
+
+/// A rustls server prefers this to any other classical group, even if the client must send another key.
+const GROUP: NamedGroup = NamedGroup::secp384r1;
 
 /// Selects the provider for a connection to `host`. It has no effect if the process already has one,
 /// as in `vigilmon up`.
@@ -35,16 +38,15 @@ fn is_loopback(host: &Host<&str>) -> bool {
 fn loopback_provider() -> CryptoProvider {
     let mut provider = rustls::crypto::aws_lc_rs::default_provider();
     provider.secure_random = &SystemRandom;
-    // The other classical groups remain for a reverse proxy that does not support X25519. rustls
+    // The other classical groups remain for a reverse proxy that does not support P-384. rustls
     // generates a key for a post-quantum group wherever it is listed.
     let groups = &mut provider.kx_groups;
-    groups
-        .retain(|group| group.name() != NamedGroup::X25519 && !group.name().post_quantum_secure());
+    groups.retain(|group| group.name() != GROUP && !group.name().post_quantum_secure());
     groups.insert(0, &SystemRandom);
     provider
 }
 
-/// Random bytes and X25519 keys from the operating system's generator.
+/// Random bytes and P-384 keys from the operating system's generator.
 #[derive(Debug)]
 struct SystemRandom;
 
@@ -59,14 +61,14 @@ impl SecureRandom for SystemRandom {
 
 impl SupportedKxGroup for SystemRandom {
     fn start(&self) -> Result<Box<dyn ActiveKeyExchange>, Error> {
-        let private = PrivateKey::from_private_key(&X25519, &random::bytes::<32>());
+        let private = PrivateKey::from_private_key(&ECDH_P384, &random::bytes::<48>());
         let private = private.map_err(|_| GetRandomFailed)?;
         let public = private.compute_public_key().map_err(|_| GetRandomFailed)?;
         Ok(Box::new(KeyPair { private, public }))
     }
 
     fn name(&self) -> NamedGroup {
-        NamedGroup::X25519
+        GROUP
     }
 }
 
@@ -77,7 +79,7 @@ struct KeyPair {
 
 impl ActiveKeyExchange for KeyPair {
     fn complete(self: Box<Self>, peer: &[u8]) -> Result<SharedSecret, Error> {
-        let peer = UnparsedPublicKey::new(&X25519, peer);
+        let peer = UnparsedPublicKey::new(&ECDH_P384, peer);
         let invalid = PeerMisbehaved::InvalidKeyShare.into();
         agreement::agree(&self.private, peer, invalid, |secret| Ok(secret.into()))
     }
@@ -87,14 +89,18 @@ impl ActiveKeyExchange for KeyPair {
     }
 
     fn group(&self) -> NamedGroup {
-        NamedGroup::X25519
+        GROUP
     }
 }
 
 #[cfg(test)]
 mod tests {
     use rustls::crypto::aws_lc_rs::kx_group;
-    use rustls::{ClientConfig, ClientConnection, RootCertStore};
+    use rustls::pki_types::PrivateKeyDer;
+    use rustls::{
+        ClientConfig, ClientConnection, HandshakeKind, RootCertStore, ServerConfig,
+        ServerConnection,
+    };
     use url::Url;
 
     use super::*;
@@ -103,27 +109,52 @@ mod tests {
     fn each_key_is_new_and_agrees_with_the_default_provider() {
         let ours = SystemRandom.start().unwrap();
         assert_ne!(ours.pub_key(), SystemRandom.start().unwrap().pub_key());
-        let theirs = kx_group::X25519.start_and_complete(ours.pub_key()).unwrap();
+        let theirs = kx_group::SECP384R1
+            .start_and_complete(ours.pub_key())
+            .unwrap();
         let secret = ours.complete(&theirs.pub_key).unwrap();
         assert_eq!(secret.secret_bytes(), theirs.secret.secret_bytes());
     }
 
-    #[test]
-    fn a_handshake_starts_without_a_post_quantum_key() {
-        const ML_KEM_KEY_BYTES: usize = 1184;
+    fn client_hello() -> Vec<u8> {
         let config = ClientConfig::builder_with_provider(loopback_provider().into())
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_root_certificates(RootCertStore::empty())
             .with_no_client_auth();
-        let connection = ClientConnection::new(config.into(), "localhost".try_into().unwrap());
-        let written = connection.unwrap().write_tls(&mut Vec::new()).unwrap();
-        assert!((1..ML_KEM_KEY_BYTES).contains(&written), "{written}");
+        let client = ClientConnection::new(config.into(), "localhost".try_into().unwrap());
+        let mut hello = Vec::new();
+        client.unwrap().write_tls(&mut hello).unwrap();
+        hello
+    }
+
+    #[test]
+    fn a_handshake_starts_without_a_post_quantum_key() {
+        const ML_KEM_KEY_BYTES: usize = 1184;
+        assert!((1..ML_KEM_KEY_BYTES).contains(&client_hello().len()));
+    }
+
+    #[test]
+    fn a_coordinator_selects_the_key_from_the_system_generator() {
+        let identity = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+        let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
+        let provider = rustls::crypto::aws_lc_rs::default_provider();
+        let config = ServerConfig::builder_with_provider(provider.into())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_single_cert(vec![identity.cert.der().clone()], key);
+        let mut server = ServerConnection::new(config.unwrap().into()).unwrap();
+        server.read_tls(&mut client_hello().as_slice()).unwrap();
+        server.process_new_packets().unwrap();
+        assert_eq!(server.handshake_kind(), Some(HandshakeKind::Full));
+        let group = server.negotiated_key_exchange_group().unwrap();
+        assert_eq!(group.name(), GROUP);
     }
 
     #[test]
     fn an_invalid_key_share_is_rejected() {
-        for share in [&[0; 32][..], &[9; 31], &[]] {
+        for share in [&[4; 97][..], &[4; 96], &[0], &[]] {
             assert!(SystemRandom.start().unwrap().complete(share).is_err());
         }
     }
