@@ -3,7 +3,8 @@
 //! Both installations wait for the memory reading together. The large one is then timed while the
 //! small one runs, and the small one alone, so other load never makes a ratio look better.
 //! The baseline follows in the same way, but without the operations that have no relative goal.
-//! The machine's speed can change in the meantime, so [`alternating`] compares the builds again.
+//! The machine's speed can change in the meantime, so [`compare_concurrently`] also compares the
+//! rates of both builds, and [`alternating`] their response times.
 //!
 //! `VIGILMON_BENCH_MONITORS` sets the larger size, and `VIGILMON_BENCH_WAIT_SECONDS` the time from
 //! `apply` to the memory reading.
@@ -46,6 +47,9 @@ pub(crate) fn print() {
     let monitors = env_number("VIGILMON_BENCH_MONITORS", MONITORS) as usize;
     let sizes = [monitors / 10, monitors];
     let site = Site::with_many_hosts();
+    if Build::baseline().is_some() {
+        compare_concurrently(&site, monitors / 2);
+    }
     let (current, coordinator) = measure(&site, Build::Current, sizes);
     println!(
         "\nscale: separate daemons, {} regions, every {EVERY}, nginx as the target:",
@@ -66,14 +70,28 @@ pub(crate) fn print() {
     assert!(columns.all(Column::is_complete), "a measurement failed");
 }
 
+/// Measures both builds at the same time. Each has half of the larger size, because two large
+/// installations would saturate a small machine.
+fn compare_concurrently(site: &Site, monitors: usize) {
+    let mut runs = [Build::Current, Build::Baseline].map(|it| Run::start(site, it, monitors));
+    measure_steady_states(&mut runs);
+    println!("\nscale of both builds at the same time:");
+    table::print_builds(monitors, runs.each_ref().map(|it| &it.column));
+}
+
+fn measure_steady_states([first, second]: &mut [Run; 2]) {
+    let wait = Duration::from_secs(env_number("VIGILMON_BENCH_WAIT_SECONDS", WAIT_SECONDS));
+    thread::scope(|scope| {
+        scope.spawn(|| first.measure_steady_state(wait));
+        second.measure_steady_state(wait);
+    });
+}
+
 /// Also returns the stopped coordinator of the larger size.
 fn measure(site: &Site, build: Build, sizes: [usize; 2]) -> ([Column; 2], Up) {
-    let wait = Duration::from_secs(env_number("VIGILMON_BENCH_WAIT_SECONDS", WAIT_SECONDS));
-    let [mut small, mut large] = sizes.map(|monitors| Run::start(site, build, monitors));
-    thread::scope(|scope| {
-        scope.spawn(|| small.measure_steady_state(wait));
-        large.measure_steady_state(wait);
-    });
+    let mut runs = sizes.map(|monitors| Run::start(site, build, monitors));
+    measure_steady_states(&mut runs);
+    let [small, large] = runs;
     let (large, coordinator) = large.measure_operations();
     let (small, _) = small.measure_operations();
     ([small, large], coordinator)

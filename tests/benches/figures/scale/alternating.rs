@@ -4,7 +4,6 @@
 use std::thread;
 use std::time::Duration;
 
-use vigilmon_tests::programs::Build;
 use vigilmon_tests::up::Up;
 
 use super::{OVERVIEWS, command, table};
@@ -19,8 +18,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(5);
 /// Takes the stopped coordinators of the current build and of the baseline.
 pub(super) fn print(monitors: usize, mut coordinators: [Up; 2]) {
     println!("\nboth builds in turn, without agents, median of {ROUNDS}:");
-    let header = ["current", &Build::Baseline.to_string(), "ratio"].map(str::to_owned);
-    table::line(&format!("{monitors} monitors"), &header, "goal");
+    table::print_builds_header(monitors);
     let rounds = [(); ROUNDS].map(|()| coordinators.each_mut().map(measure));
     let medians = |time: &dyn Fn(&Times) -> Duration| {
         [0, 1].map(|build| median(&rounds.each_ref().map(|round| time(&round[build]))))

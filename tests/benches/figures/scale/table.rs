@@ -3,6 +3,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
+use vigilmon_tests::programs::Build;
+
 #[derive(Clone, Copy)]
 pub(super) enum Value {
     Time(Duration),
@@ -101,6 +103,21 @@ pub(super) fn print_baseline(
     }
 }
 
+/// Prints the current build and the baseline at one size, and their ratios.
+pub(super) fn print_builds(monitors: usize, [current, baseline]: [&Column; 2]) {
+    print_builds_header(monitors);
+    for (current, baseline) in current.0.iter().zip(&baseline.0) {
+        let ratio = current.relative_to(baseline);
+        let cells = [current.text(), baseline.text(), ratio];
+        line(&current.label, &cells, "");
+    }
+}
+
+pub(super) fn print_builds_header(monitors: usize) {
+    let header = ["current", &Build::Baseline.to_string(), "ratio"].map(str::to_owned);
+    line(&format!("{monitors} monitors"), &header, "");
+}
+
 /// Prints the times of both builds, and their ratio.
 pub(super) fn print_times(label: &str, [current, baseline]: [Duration; 2]) {
     let ratio = Value::Multiple(current.div_duration_f64(baseline));
@@ -108,7 +125,7 @@ pub(super) fn print_times(label: &str, [current, baseline]: [Duration; 2]) {
     line(label, &cells.map(Value::text), "");
 }
 
-pub(super) fn line(label: &str, cells: &[String], goal: &str) {
+fn line(label: &str, cells: &[String], goal: &str) {
     let cells: Vec<String> = cells.iter().map(|cell| format!("{cell:>12}")).collect();
     let line = format!("  {label:<38} {}  {goal}", cells.join(" "));
     println!("{}", line.trim_end());
