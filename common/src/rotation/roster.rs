@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_model::id::ChannelId;
 
-use super::member_text;
+use super::{Rotation, member_text};
 use crate::fleet::coverage::abbreviated;
 use crate::notify::channel::Channel;
 
@@ -27,6 +27,19 @@ impl<'a> Roster<'a> {
     #[must_use]
     pub fn new(channels: &'a BTreeMap<ChannelId, Channel>) -> Self {
         let rotations = channels.values().filter_map(|it| it.kind.rotation());
+        Self::of_rotations(channels, rotations)
+    }
+
+    /// Collects the members of one rotation. There are none if it does not exist.
+    pub(super) fn of_rotation(channels: &'a BTreeMap<ChannelId, Channel>, id: ChannelId) -> Self {
+        let rotation = channels.get(&id).and_then(|it| it.kind.rotation());
+        Self::of_rotations(channels, rotation.into_iter())
+    }
+
+    fn of_rotations(
+        channels: &'a BTreeMap<ChannelId, Channel>,
+        rotations: impl Iterator<Item = &'a Rotation>,
+    ) -> Self {
         let mut members = BTreeMap::new();
         for member in rotations.flat_map(|it| &it.members) {
             let known = member.iter().filter_map(|id| channels.get(id));

@@ -8,6 +8,7 @@ use vigilmon_model::time::Time;
 
 use super::{BOUNDARIES_MAX, Calendar, Link};
 use crate::fleet::coverage::abbreviated;
+use crate::notify::channel::Channel;
 use crate::notify::zone::Zone;
 use crate::rotation::clock::{Clock, DAY_MILLIS, format_instant, format_time};
 use crate::rotation::members::same_channels;
@@ -149,7 +150,8 @@ impl<'a> Calendar<'a> {
         })
     }
 
-    /// Returns a warning if members have gained channels that their overrides lack.
+    /// Returns a warning if members of `rotation` have gained channels that their overrides lack, in
+    /// any rotation.
     #[doc(hidden)]
     #[must_use]
     pub fn partial_overrides_warning(
@@ -158,16 +160,20 @@ impl<'a> Calendar<'a> {
         before: &Calendar<'_>,
         now: Time,
     ) -> Option<String> {
-        let overrides = self.overrides.get(&rotation)?.unexpired(now);
-        let (old, new) = (Roster::new(before.channels), Roster::new(self.channels));
+        // `apply` calls this for every saved channel.
+        self.channels.get(&rotation)?.kind.rotation()?;
+        let old = Roster::of_rotation(before.channels, rotation);
+        let new = Roster::of_rotation(self.channels, rotation);
         let mut gaps = Vec::new();
-        for one in overrides {
-            let omitted = &new.omitted_channels(&one.to) - &old.omitted_channels(&one.to);
-            gaps.extend(
-                omitted
-                    .iter()
-                    .map(|name| format!("{name} (override {})", one.id)),
-            );
+        for (id, overrides) in self.overrides {
+            let Some(Channel { name: owner, .. }) = self.channels.get(id) else {
+                continue;
+            };
+            for one in overrides.unexpired(now) {
+                for name in &new.omitted_channels(&one.to) - &old.omitted_channels(&one.to) {
+                    gaps.push(format!("{name} (override {} of {owner})", one.id));
+                }
+            }
         }
         let names = abbreviated(gaps.iter().map(String::as_str));
         (!gaps.is_empty()).then(|| {

@@ -73,7 +73,7 @@ fn an_edit_warns_once_about_an_override_that_lacks_a_new_channel_of_its_member()
         &format!("channel add b-call --webhook {}", receiver.url("b-call")),
     );
     ok(&cli, "on-call override primary --to b-phone --for 7d");
-    let warning = "overrides omit new channels of their members: b-call (override 1)";
+    let warning = "overrides omit new channels of their members: b-call (override 1 of primary)";
     let exported = ok(&cli, "export");
     let file = up.folder().join("members.yaml");
     std::fs::write(&file, exported.replace("- b-phone\n", "- b-call+b-phone\n")).unwrap();
@@ -87,6 +87,28 @@ fn an_edit_warns_once_about_an_override_that_lacks_a_new_channel_of_its_member()
     assert!(edited.contains(warning), "{edited}");
     let edited = printed(&cli, "channel edit primary --shift 3d");
     assert!(!edited.contains("overrides omit"), "{edited}");
+}
+
+#[test]
+fn the_warning_about_a_new_channel_covers_the_overrides_of_all_rotations() {
+    let (up, receiver) = (Up::start(&Options::coordinator()), Receiver::start());
+    let cli = up.cli();
+    add_rotation(&cli, &receiver, "a-phone,b-phone");
+    let call = format!("channel add b-call --webhook {}", receiver.url("b-call"));
+    ok(&cli, &call);
+    // The member keeps the old channels here.
+    let secondary = "channel add secondary --rotation b-phone,a-phone --start 2020-01-06T09:00";
+    ok(&cli, secondary);
+    ok(&cli, "on-call override primary --to b-phone --for 7d");
+    ok(&cli, "on-call override secondary --to b-phone --for 7d");
+    ok(&cli, "on-call override secondary --to a-phone --for 1d");
+    let edit = "channel edit primary --rotation a-phone,b-call+b-phone";
+    let edited = printed(&cli, edit);
+    for rotation in ["primary", "secondary"] {
+        let gap = format!("b-call (override 1 of {rotation})");
+        assert!(edited.contains(&gap), "{edited}");
+    }
+    assert!(!edited.contains("override 2"), "{edited}");
 }
 
 #[test]
