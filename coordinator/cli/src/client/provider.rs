@@ -14,8 +14,10 @@ use rustls::{Error, NamedGroup, PeerMisbehaved};
 use url::Host;
 use vigilmon_runtime::{random, tls};
 
-/// A rustls server prefers this to any other classical group, even if the client must send another key.
+/// A rustls server prefers P-384 to X25519 and P-256, and would request a second key.
 const GROUP: NamedGroup = NamedGroup::secp384r1;
+/// The first byte of the only point format that TLS allows.
+const UNCOMPRESSED: u8 = 4;
 
 /// Selects the provider for a connection to `host`. It has no effect if the process already has one,
 /// as in `vigilmon up`.
@@ -79,8 +81,11 @@ struct KeyPair {
 
 impl ActiveKeyExchange for KeyPair {
     fn complete(self: Box<Self>, peer: &[u8]) -> Result<SharedSecret, Error> {
-        let peer = UnparsedPublicKey::new(&ECDH_P384, peer);
         let invalid = PeerMisbehaved::InvalidKeyShare.into();
+        if peer.first() != Some(&UNCOMPRESSED) {
+            return Err(invalid);
+        }
+        let peer = UnparsedPublicKey::new(&ECDH_P384, peer);
         agreement::agree(&self.private, peer, invalid, |secret| Ok(secret.into()))
     }
 
@@ -154,7 +159,9 @@ mod tests {
 
     #[test]
     fn an_invalid_key_share_is_rejected() {
-        for share in [&[4; 97][..], &[4; 96], &[0], &[]] {
+        let valid = SystemRandom.start().unwrap();
+        let compressed = [&[2], &valid.pub_key()[1..49]].concat();
+        for share in [&compressed[..], &[4; 97], &[4; 96], &[0], &[]] {
             assert!(SystemRandom.start().unwrap().complete(share).is_err());
         }
     }
