@@ -76,7 +76,7 @@ impl Tls {
     /// an empty container.
     pub(crate) fn new(extra_roots: Vec<CertificateDer<'static>>) -> Result<Self, rustls::Error> {
         let mut provider = rustls::crypto::aws_lc_rs::default_provider();
-        // As in browsers. By default, P-384 precedes X25519, and costs both sides several times as much.
+        // Prefer X25519, as browsers do. rustls lists P-384 first, which costs several times as much.
         let groups = &mut provider.kx_groups;
         groups.sort_by_key(|group| group.name() == NamedGroup::secp384r1);
         groups.push(&p521::P521);
