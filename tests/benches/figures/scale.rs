@@ -74,6 +74,10 @@ pub(crate) fn print() {
 /// installations would saturate a small machine.
 fn compare_concurrently(site: &Site, monitors: usize) {
     let mut runs = [Build::Current, Build::Baseline].map(|it| Run::start(site, it, monitors));
+    // The second `apply` competed with the first installation, so their times are not comparable.
+    for run in &mut runs {
+        run.column = Column::default();
+    }
     measure_steady_states(&mut runs);
     println!("\nscale of both builds at the same time:");
     table::print_builds(monitors, runs.each_ref().map(|it| &it.column));
