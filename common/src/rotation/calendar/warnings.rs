@@ -178,8 +178,8 @@ impl<'a> Calendar<'a> {
         let names = abbreviated(gaps.iter().map(String::as_str));
         (!gaps.is_empty()).then(|| {
             format!(
-                "overrides omit new channels of their members: {names}; to notify those too, replace \
-                 the overrides"
+                "overrides omit new channels of their members: {names}; to notify those too, remove \
+                 each override and add it again, followed by any newer one that overlaps it"
             )
         })
     }
