@@ -67,6 +67,16 @@ pub fn is_of_unknown_authority(error: &(dyn Error + 'static)) -> bool {
     )
 }
 
+/// Whether a connection failed because of any fault in the server's certificate.
+#[doc(hidden)]
+#[must_use]
+pub fn has_invalid_certificate(error: &(dyn Error + 'static)) -> bool {
+    matches!(
+        find_tls_error(error),
+        Some(rustls::Error::InvalidCertificate(_))
+    )
+}
+
 /// Whether a gRPC connection failed because the server rejected or ignored the request for HTTP/2
 /// (ALPN).
 #[doc(hidden)]

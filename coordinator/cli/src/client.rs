@@ -11,7 +11,8 @@ use url::{Host, Url};
 use vigilmon_common::join_token::{AGENT_PREFIX, JoinToken};
 use vigilmon_proto::v1;
 use vigilmon_runtime::tls::{
-    HTTP2_REMEDY, NAME_REMEDY, PLAIN_REMEDY, is_plain, lacks_http2, refused_name,
+    HTTP2_REMEDY, NAME_REMEDY, PLAIN_REMEDY, has_invalid_certificate, is_plain, lacks_http2,
+    received_alert, refused_name,
 };
 
 use crate::context::Context;
@@ -140,23 +141,7 @@ impl Client {
             .keep_alive_timeout(CONNECT_TIMEOUT)
             .connect()
             .await
-            .map_err(|error| match refused_name(&error) {
-                Some(name) => {
-                    let message = format!(
-                        "the certificate of the coordinator at {endpoint} is not valid for {name}"
-                    );
-                    Failure::new(exit::UNREACHABLE, message, NAME_REMEDY)
-                }
-                None if is_plain(&error) => {
-                    let message = format!("the server at {endpoint} does not use TLS");
-                    Failure::new(exit::UNREACHABLE, message, PLAIN_REMEDY)
-                }
-                None if lacks_http2(&error) => {
-                    let message = format!("the server at {endpoint} does not support HTTP/2");
-                    Failure::new(exit::UNREACHABLE, message, HTTP2_REMEDY)
-                }
-                None => Failure::unreachable(endpoint, &cause(&error), context.start_hint),
-            })?;
+            .map_err(|error| connection_failure(&error, context))?;
         Ok(Self {
             channel,
             bearer: Bearer(token),
@@ -191,6 +176,47 @@ impl Client {
         };
         let response = self.fleet().list_regions(request).await;
         response.map_or(true, |it| it.into_inner().regions.len() > 1)
+    }
+}
+
+fn connection_failure(error: &tonic::transport::Error, context: &Context) -> Failure {
+    let (endpoint, start_hint) = (&context.endpoint, context.start_hint);
+    let failure = |message: String, hint: &str| Failure::new(exit::UNREACHABLE, message, hint);
+    let unreachable = |hint: &str| {
+        let why = cause(error);
+        failure(
+            format!("cannot reach the coordinator at {endpoint} ({why})"),
+            hint,
+        )
+    };
+    if let Some(name) = refused_name(error) {
+        let message =
+            format!("the certificate of the coordinator at {endpoint} is not valid for {name}");
+        failure(message, NAME_REMEDY)
+    } else if is_plain(error) {
+        failure(
+            format!("the server at {endpoint} does not use TLS"),
+            PLAIN_REMEDY,
+        )
+    } else if lacks_http2(error) {
+        failure(
+            format!("the server at {endpoint} does not support HTTP/2"),
+            HTTP2_REMEDY,
+        )
+    } else if has_invalid_certificate(error) {
+        unreachable(
+            "specify the coordinator's CA certificate (DATA/ca.pem) with --ca, or that of the \
+             reverse proxy if there is one",
+        )
+    } else if received_alert(error).is_some() {
+        unreachable(
+            "check the TLS settings of the reverse proxy; the CLI needs TLS 1.2 or 1.3 with X25519, \
+             P-256 or P-384, and sends no client certificate",
+        )
+    } else {
+        unreachable(&format!(
+            "{start_hint}, or specify the coordinator's address with --endpoint"
+        ))
     }
 }
 

@@ -359,7 +359,7 @@ mod tests {
 
     #[test]
     fn the_system_context_does_not_suggest_a_second_installation() {
-        let hint = |path: &str| Failure::unreachable("", "", start_hint(Path::new(path))).hint;
+        let hint = |path: &str| start_hint(Path::new(path));
         assert!(hint(SYSTEM).contains("systemctl") && !hint(SYSTEM).contains("vigilmon up"));
         assert!(hint(IN_WORKING_DIR).contains("vigilmon up"));
     }

@@ -74,16 +74,6 @@ impl Failure {
         self.hint = next.hint;
         self
     }
-
-    pub(crate) fn unreachable(endpoint: &str, why: &str, start_hint: &str) -> Self {
-        let hint = if why.contains("certificate") {
-            "specify the coordinator's CA certificate (DATA/ca.pem) with --ca".to_owned()
-        } else {
-            format!("{start_hint}, or specify the coordinator's address with --endpoint")
-        };
-        let message = format!("cannot reach the coordinator at {endpoint} ({why})");
-        Self::new(exit::UNREACHABLE, message, hint)
-    }
 }
 
 /// Whether the coordinator has an RPC, given its response to a request with an empty name.

@@ -88,3 +88,20 @@ fn the_agent_and_the_cli_report_a_server_without_http2() {
     let log = shared.ordinary_token_fails("does not support HTTP/2");
     assert!(!log.contains("--system-ca"), "{log}");
 }
+
+#[test]
+fn the_hints_of_the_cli_point_to_the_proxy_if_tls_fails() {
+    for (settings, hint) in [
+        ("", "or that of the reverse proxy"),
+        ("ssl_ecdh_curve secp521r1;", "X25519, P-256 or P-384"),
+    ] {
+        let fixture = Fixture::start();
+        let config = fixture.nginx_config();
+        let config = config.replace(" http2;", &format!(" http2; {settings}"));
+        let _nginx = Nginx::start_with(ports::free(), &config, "");
+        let url = format!("https://{}", fixture.shared.address);
+        let cli = fixture.shared.up.cli();
+        let listed = cli.run(&["agent", "list", "--endpoint", &url]);
+        assert!(listed.err.contains(hint), "{}", listed.err);
+    }
+}
