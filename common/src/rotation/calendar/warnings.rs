@@ -178,8 +178,9 @@ impl<'a> Calendar<'a> {
         let names = abbreviated(gaps.iter().map(String::as_str));
         (!gaps.is_empty()).then(|| {
             format!(
-                "overrides omit new channels of their members: {names}; to notify those too, remove \
-                 each override and add it again, followed by any newer one that overlaps it"
+                "overrides omit new channels of their members: {names}; to notify those too, add \
+                 each override again and remove the old one, and do the same with any newer one \
+                 that overlaps it"
             )
         })
     }
