@@ -3,10 +3,12 @@
 use http::{HeaderMap, HeaderValue, Method, Version, header};
 use serde_json::Value;
 use vigilmon_tests::background::{Answer, ask, get, post, wait_for};
+use vigilmon_tests::receiver::SECRET;
+use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::fixture::WAIT_TIMEOUT;
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 mod statements;
 
@@ -170,6 +172,42 @@ fn unknown_host_names_are_rejected() {
     assert_eq!(get_with_host(&address).unwrap().status, 200);
     let rebound = get_with_host("rebound.example.com").unwrap();
     assert!((400..500).contains(&rebound.status), "{rebound:?}");
+}
+
+/// `Url::origin` is recursive for `blob:` URLs, and these routes call it before authentication.
+#[test]
+fn a_deeply_nested_origin_is_foreign_and_does_not_stop_alerts() {
+    let (fixture, site) = (Fixture::start(), Target::start());
+    let nested = format!("{}http://example.test/", "blob:".repeat(12_800));
+    let status_of = |url: &str| ask(Method::POST, url, &[("origin", &nested)]).map(|it| it.status);
+    for path in ["/sign-in", "/api/v1/mcp"] {
+        assert_eq!(status_of(&fixture.up.url(path)), Some(403), "{path}");
+    }
+
+    let (cli, pager) = (&fixture.cli, fixture.receiver.url("pager"));
+    let template = r#"{"link": {{ ack_link or "" }}}"#;
+    cli.ok(&[
+        "channel",
+        "add",
+        "pager",
+        "--webhook",
+        &pager,
+        "--secret",
+        SECRET,
+        "--template",
+        template,
+    ]);
+    fixture.add_monitor("api", &site.url(), &[]);
+    site.behave(Behaviour::status(503));
+    let page = fixture
+        .receiver
+        .wait_for("pager", "the outage", WAIT_TIMEOUT, |_| true);
+    // An acknowledgment link accepts any origin.
+    assert_eq!(status_of(page.body["link"].as_str().unwrap()), Some(200));
+    assert_eq!(cli.rows(&["incident", "list"])[0]["status"], "acknowledged");
+
+    site.behave(Behaviour::healthy());
+    fixture.wait_for("incident.resolved", "api");
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn non_ascii_location_bytes_are_percent_encoded() {
         (b"/caf%e9/%", "/caf%e9/%"),
         (b" /two words?a b ", "/two%20words?a%20b"),
         (b"/\xff\x00\"<>", "/%FF%00%22%3C%3E"),
-        (b"/100%|a^b`{c}[d]", "/100%|a^b%60%7Bc%7D[d]"),
+        (b"/100%|a^b`{c}[d]", "/100%|a%5Eb%60%7Bc%7D[d]"),
     ] {
         let hop = Hop::first(&spec).after(302, Some(location), &spec, &SentSecrets::default());
         let url = hop.unwrap().unwrap().url;
