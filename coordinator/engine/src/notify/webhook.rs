@@ -31,8 +31,10 @@ pub(super) async fn send(
         .await
 }
 
+/// A custom header. Its value is sent as UTF-8, which the conversions from strings reject.
 pub(super) fn header(name: &str, value: &str) -> Result<(HeaderName, HeaderValue), Failure> {
-    let header = name.parse().ok().zip(value.parse().ok());
+    let value = HeaderValue::from_bytes(value.as_bytes());
+    let header = name.parse().ok().zip(value.ok());
     header.ok_or_else(|| Failure::new(FailureKind::Permanent, "a custom header is malformed"))
 }
 

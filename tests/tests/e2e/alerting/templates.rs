@@ -23,9 +23,10 @@ fn add(fixture: &Fixture, name: &str, url: &str, template: &str) {
         format!("X-Gotify-Key: {CANARY}"),
     );
     let add = ["channel", "add", name, "--webhook", url, "--secret", SECRET];
+    let headers = ["--header", &header, "--header", "X-Title: Störung 🔥"];
     fixture
         .cli
-        .ok(&[&add[..], &["--template", &file, "--header", &header]].concat());
+        .ok(&[&add[..], &["--template", &file], &headers].concat());
 }
 
 #[test]
@@ -107,6 +108,10 @@ fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
         .receiver
         .wait_for("push", "the outage", WAIT_TIMEOUT, |_| true);
     assert_eq!(delivery.headers["x-gotify-key"], CANARY);
+    assert_eq!(
+        delivery.headers["x-title"].as_bytes(),
+        "Störung 🔥".as_bytes()
+    );
     let push = delivery.body;
     assert!(push["title"].as_str().unwrap().starts_with("DOWN: "));
     assert_eq!(push["token"], CANARY);
