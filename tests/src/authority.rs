@@ -16,7 +16,8 @@ impl Authority {
     pub fn new() -> Self {
         let mut authority = CertificateParams::default();
         authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let key = KeyPair::generate().expect("a key can be generated");
+        let key =
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key can be generated");
         let signed = authority
             .self_signed(&key)
             .expect("the certificate can be signed");
@@ -41,7 +42,8 @@ impl Authority {
         let names = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
         let mut params = CertificateParams::new(names).expect("the names are valid");
         change(&mut params);
-        let key = KeyPair::generate().expect("a key can be generated");
+        let key =
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key can be generated");
         let signed = params.signed_by(&key, &self.issuer);
         let signed = signed.expect("the certificate can be signed");
         let write = |name: &str, text: String| {

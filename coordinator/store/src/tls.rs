@@ -161,16 +161,21 @@ impl Authority {
         leaf.not_before = rcgen::date_time_ymd(1970, 1, 1);
         // RFC 5280 requires it, and strict verifiers reject a certificate without it.
         leaf.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         let issuer = Issuer::new(params(), &self.key);
         let cert = leaf.signed_by(&key, &issuer)?;
         Ok((cert, key))
     }
 }
 
+/// The curve is explicit, because rcgen's default changes between versions. P-256 has the fastest handshakes.
+fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+}
+
 /// A new CA key in PEM format.
 pub fn new_ca_key() -> Result<String, rcgen::Error> {
-    Ok(KeyPair::generate()?.serialize_pem())
+    Ok(new_key()?.serialize_pem())
 }
 
 /// A self-signed certificate for a CA key in PEM format.

@@ -337,7 +337,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_version_1_certificate_needs_its_private_key_and_never_bypasses_verification() {
-        let [key, other] = [(); 2].map(|()| KeyPair::generate().unwrap());
+        // The one-byte lengths of `version_1` leave no room for a longer key.
+        let generate = |()| KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+        let [key, other] = [(); 2].map(generate);
         let certificate = version_1(&key);
         let (pinned, foreign) = (vec![certificate.clone()], vec![version_1(&other)]);
         for version in [&TLS12, &TLS13] {

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, CrlDistributionPoint, CustomExtension,
     DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair, KeyUsagePurpose,
-    PKCS_ECDSA_P384_SHA384, PKCS_RSA_SHA256, RsaKeySize,
+    PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_RSA_SHA256, RsaKeySize,
 };
 use vigilmon_tests::ports;
 
@@ -51,7 +51,11 @@ impl Ca {
         let p384 = || KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384);
         let rsa = |size| KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, size);
         let keys = match chain {
-            Chain::Ecdsa => [p384(), p384(), KeyPair::generate()],
+            Chain::Ecdsa => [
+                p384(),
+                p384(),
+                KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256),
+            ],
             Chain::Rsa => [RsaKeySize::_4096, RsaKeySize::_2048, RsaKeySize::_2048].map(rsa),
         };
         let [root_key, intermediate_key, server_key] =

@@ -160,7 +160,7 @@ impl ControlPlane {
             certificate.subject_alt_names = vec![SanType::IpAddress((*self.address.ip()).into())];
         });
         self.write("ca.pem", ca.pem());
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         self.write("accounts.key", key.serialize_pem() + &key.public_key_pem());
         self.write(
             "tokens.csv",
