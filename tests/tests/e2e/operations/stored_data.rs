@@ -3,9 +3,9 @@
 //! Each directory in `tests/samples` has a data directory and a backup that a release wrote, and what
 //! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`,
 //! `format-12` from `0d6d98a`, `format-17` from `56c8854`, `format-22` from `82eaba6`, `format-26` from
-//! `7cf6d0c`, `format-29` from `43885c5`, `format-33` from `68f9566` and `format-35` from `f0a2c6d`.
-//! `format-5` has agent tokens only, as a data directory and as a PostgreSQL dump. Nothing listens at the
-//! addresses in them.
+//! `7cf6d0c`, `format-29` from `43885c5`, `format-33` from `68f9566`, `format-35` from `f0a2c6d` and
+//! `format-36` from `eb842c0`. `format-5` has agent tokens only, as a data directory and as a PostgreSQL dump.
+//! Nothing listens at the addresses in them.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -40,6 +40,7 @@ use crate::fixture::WAIT_TIMEOUT;
 const LIVE: &[&str] = &[
     "active",
     "alert_at",
+    "certificate",
     "deadline_at",
     "incident",
     "next",
@@ -48,6 +49,7 @@ const LIVE: &[&str] = &[
     "on_call",
     "reason",
     "regions",
+    "revocation",
     "runs",
     "since",
     "status",
@@ -55,6 +57,9 @@ const LIVE: &[&str] = &[
     "uptime",
     "url",
 ];
+
+/// Shortly after the coordinator of this sample was stopped.
+const FORMAT_36_STOPPED: &str = "2027-01-04T04:02:00Z";
 
 fn sample(format: u32, name: &str) -> PathBuf {
     let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("samples");
@@ -636,6 +641,73 @@ fn a_prune_of_format_35_is_undone() {
     assert_eq!(background::get(&url).unwrap().status, 404);
     cli.ok(&["undo", prune.unwrap()["id"].as_str().unwrap()]);
     assert_eq!(background::get(&url).unwrap().status, 200);
+}
+
+/// The recorded output of format 36, with the `^` in a monitor's URL encoded as later versions print it.
+fn expected_output_of_format_36() -> Value {
+    serde_json::from_str(&recorded_output(36).to_string().replace('^', "%5E")).unwrap()
+}
+
+#[test]
+fn a_data_directory_and_a_backup_of_format_36_keep_their_channels_and_urls() {
+    let expected = expected_output_of_format_36();
+    // The record of the undone heartbeat expires.
+    let options = with_clock_at(Options::coordinator(), FORMAT_36_STOPPED);
+    for directory in [unpacked(36), restored(36)] {
+        let up = Up::start_in(directory, &options);
+        let cli = up.cli();
+        assert_same_settings(&expected, &cli);
+        assert_same_objects(&expected["heartbeats"], &cli.rows(&["heartbeat", "list"]));
+        assert_eq!(
+            cli.ok(&["export", "--show-secrets"]),
+            expected["export_with_secrets"]
+        );
+
+        let get = |recorded: &str| {
+            let url: reqwest::Url = expected[recorded].as_str().unwrap().parse().unwrap();
+            background::get(&up.url(url.path())).unwrap()
+        };
+        assert!(get("calendar").body.contains("BEGIN:VEVENT"));
+        assert_eq!((get("ping").status, get("undone_ping").status), (200, 404));
+        applied(&cli, "heartbeats: [{name: backup, every: 1d}]", "");
+        assert_eq!(get("undone_ping").status, 200);
+    }
+}
+
+/// The encoded `^` changes the monitor's check hash, like an edit.
+#[test]
+fn a_data_directory_and_a_backup_of_format_36_keep_the_incident_of_a_url_with_a_caret() {
+    let recorded = recorded_output(36);
+    let incident = recorded["open_incident"]["id"].as_str().unwrap();
+    for directory in [unpacked(36), restored(36)] {
+        let up = Up::start_in(directory, &starting_at(FORMAT_36_STOPPED));
+        let cli = up.cli();
+        let file = recorded["export"].as_str().unwrap();
+        assert!(file.contains('^'));
+        assert_eq!(applied(&cli, file, "").out, "no changes\n");
+
+        // The sample's target responded with 503.
+        wait::until_true_slow("new checks update the incident", WAIT_TIMEOUT, || {
+            cli.json(&["incident", "show", incident])["latest_reason"]["code"] == "tcp_refused"
+        });
+        let monitor = cli.json(&["monitor", "show", "caret"]);
+        assert_eq!(monitor["incident"], incident);
+        let shown = cli.json(&["incident", "show", incident]);
+        assert_eq!(shown["transitions"].as_array().unwrap().len(), 1, "{shown}");
+        let deliveries = cli.json(&["channel", "deliveries", "hook"]).to_string();
+        assert_eq!(deliveries.matches(incident).count(), 1, "{deliveries}");
+    }
+}
+
+#[test]
+fn a_data_directory_and_a_backup_of_format_36_keep_their_revocation_warning() {
+    let recorded = recorded_output(36);
+    let shop = parse_id(&named(&recorded["monitors"], "shop")["id"]);
+    let revoked_at = parse_time(&recorded["revocation"]["revoked_at"]);
+    for directory in [unpacked(36), restored(36)] {
+        let warned = &load_state(&directory).state.durables[&shop].warned;
+        assert!(warned.has_told(revoked_at, Duration::ZERO), "{warned:?}");
+    }
 }
 
 /// The start time, region and agent of each matching result, sorted.
