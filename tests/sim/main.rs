@@ -176,9 +176,6 @@ struct Flags {
     /// Print every event of the first seed, with only the faults needed to reproduce its failure
     #[arg(long)]
     trace: bool,
-    /// Run only the regression seeds
-    #[arg(long, exclusive = true)]
-    regressions: bool,
     /// Run the mutants, the regression seeds and every third default seed
     #[arg(long, exclusive = true)]
     sample: bool,
@@ -198,8 +195,6 @@ fn main() -> ExitCode {
     let mut seeds: Vec<u64> = (0..count).map(|n| first.wrapping_add(n)).collect();
     let passed = if flags.trace {
         show(first, true)
-    } else if flags.regressions {
-        all_seeds_pass(REGRESSIONS, 0, None)
     } else if flags.seeds.or(flags.first_seed).is_some() {
         all_seeds_pass(
             &seeds,
