@@ -37,9 +37,11 @@ use world::World;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const DEFAULT_SEEDS: u64 = 2500;
-/// `--sample` runs every third default seed. A shorter range would omit whole scenarios, which depend
-/// on a seed's size and last three digits.
-const SAMPLE_STEP: u64 = 3;
+/// `--sample` runs every seventh default seed. A shorter range would omit whole scenarios, which depend
+/// on a seed's size and last three digits. Seven is coprime to ten, so every last digit occurs.
+const SAMPLE_STEP: u64 = 7;
+/// `--sample` also runs the worlds with missing votes, which differ from one seed to the next.
+const ALWAYS_SAMPLED: Range<u64> = 710..720;
 /// Seeds that found a bug in the product or in an oracle.
 const REGRESSIONS: &[u64] = &[
     23,        // stored notifications waited for a clock that was set back
@@ -176,7 +178,7 @@ struct Flags {
     /// Print every event of the first seed, with only the faults needed to reproduce its failure
     #[arg(long)]
     trace: bool,
-    /// Run the mutants, the regression seeds and every third default seed
+    /// Run the regression seeds and about every seventh default seed; skips the mutants
     #[arg(long, exclusive = true)]
     sample: bool,
 }
@@ -203,9 +205,11 @@ fn main() -> ExitCode {
         )
     } else {
         seeds.extend(REGRESSIONS.iter().filter(|&&seed| seed >= count));
-        let are_caught = catch_all_mutants(&seeds);
+        let are_caught = flags.sample || catch_all_mutants(&seeds);
         let step = if flags.sample { SAMPLE_STEP } else { 1 };
-        seeds.retain(|seed| seed.is_multiple_of(step) || REGRESSIONS.contains(seed));
+        seeds.retain(|seed| {
+            seed.is_multiple_of(step) || ALWAYS_SAMPLED.contains(seed) || REGRESSIONS.contains(seed)
+        });
         all_seeds_pass(&seeds, REPEATED, Some(HOURS_MIN / step as f64)) && are_caught
     };
     if passed {
