@@ -5,9 +5,6 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
-  # Weekly, and for each tag, the tests also run on PostgreSQL wherever they can.
-  schedule:
-    - cron: "17 3 * * 1"
 
 permissions:
   contents: read
@@ -22,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [quick, lint, sim, unit e2e deploy]
+        parts: [quick, lint, sim, unit e2e deploy --all-stores]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
@@ -36,7 +33,4 @@ jobs:
           PARTS: ${{ matrix.parts }}
         run: |
           read -ra parts <<<"${PARTS#quick}"
-          if [[ ($GITHUB_REF_TYPE == tag || $GITHUB_EVENT_NAME == schedule) && $PARTS == *e2e* ]]; then
-            parts+=(--all-stores)
-          fi
           .github/in-debian env CARGO_INCREMENTAL=0 RUST_BACKTRACE=1 tests/run --install "${parts[@]}"
