@@ -158,6 +158,7 @@ const SITUATIONS: &[&str] = &[
     "unobserved ends",
     "uses of a digest's link",
     "widenings",
+    "widenings despite an event filter",
     "windows ended early",
 ];
 /// The number of seeds that run twice to verify determinism.

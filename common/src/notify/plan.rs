@@ -8,7 +8,7 @@
 //!   have changed.
 //! - The event filter that a route had when it matched stays in effect: `opened` alone gets no
 //!   resolution, and `resolved` alone gets nothing else. The filters of several routes are merged.
-//!   A relapse is the exception: see [`receives_update`].
+//!   A widening or relapse is the exception: see [`receives_update`].
 //! - A channel's first notification is `incident.opened`, whichever transition causes it. The last
 //!   is `incident.resolved`.
 //! - Without routes and `notify`, the [default channels](Routing::default_channels) receive all global
@@ -385,8 +385,8 @@ fn event_for(
 
 /// Whether a channel's event filter lets this update through.
 ///
-/// A relapse is a new outage, so it reaches every channel that received the opening. A webhook's
-/// filter stays exact, because its consumer may treat any other type of event as a recovery.
+/// A widening or relapse is a new outage, so it reaches every channel that received the opening. A
+/// webhook's filter stays exact, because its consumer may treat any other type of event as a recovery.
 pub(super) fn receives_update(
     notified: &NotifiedChannel,
     update: &Transition,
@@ -395,7 +395,7 @@ pub(super) fn receives_update(
     let channel = routing.channels.get(&notified.channel);
     let is_webhook = channel.is_some_and(|it| matches!(it.kind, ChannelKind::Webhook { .. }));
     asks_for(&notified.events, event::UPDATED)
-        || (update.is_relapse() && notified.opened && !is_webhook)
+        || (update.pages_again() && notified.opened && !is_webhook)
 }
 
 /// The channels that the configuration currently selects for an incident, with their event filters.

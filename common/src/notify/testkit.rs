@@ -15,7 +15,7 @@ use crate::incident::{
     Author, Evidence, Incident, IncidentStatus, MonitorFacts, RegionEvidence, Resolution, Scope,
     Subject, SystemFacts, TransitionKind, VoteState,
 };
-use crate::notify::channel::{Channel, ChannelKind, Route, Step};
+use crate::notify::channel::{Channel, ChannelKind, Route, Sealed, Step};
 use crate::notify::message::{Fact, Marker, Message};
 use crate::notify::routing::Routing;
 use crate::notify::service::Service;
@@ -46,6 +46,17 @@ pub(super) fn service_channel(n: u8, service: &'static Service) -> Channel {
         service,
         shown: String::new(),
         settings: BTreeMap::new(),
+    };
+    Channel { kind, ..channel(n) }
+}
+
+pub(super) fn webhook_channel(n: u8) -> Channel {
+    let kind = ChannelKind::Webhook {
+        shown: String::new(),
+        url: Sealed(Vec::new()),
+        secret: Sealed(Vec::new()),
+        template: None,
+        headers: BTreeMap::new(),
     };
     Channel { kind, ..channel(n) }
 }

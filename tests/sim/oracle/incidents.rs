@@ -41,7 +41,7 @@ impl Record {
         self.uptime_changed_at = sim.now();
         for transition in new_transitions {
             self.messages.transition(sim, incident, transition);
-            self.check_relapse_recipients(sim, incident, transition, commit);
+            self.check_page_recipients(sim, incident, transition, commit);
             let has_entry = commit.iter().any(|change| {
                 matches!(change, Change::PutRow(entry)
                     if entry.subject == RowSubject::Incident(incident.id)

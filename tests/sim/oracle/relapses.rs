@@ -78,20 +78,24 @@ impl Record {
     }
 
     /// Call this for each new transition, before the notifications of its commit are recorded.
-    pub(super) fn check_relapse_recipients(
+    pub(super) fn check_page_recipients(
         &self,
         sim: &Sim,
         incident: &Incident,
         transition: &Transition,
         commit: &[Change],
     ) {
-        if transition.kind != TransitionKind::Flapping || incident.up_since().is_some() {
-            return;
-        }
+        let situation = match transition.kind {
+            TransitionKind::Widened => "widenings despite an event filter",
+            TransitionKind::Flapping if incident.up_since().is_none() => {
+                "relapses despite an event filter"
+            }
+            _ => return,
+        };
         let notified = sim.world.receivers();
         for to in notified.filter(|&it| self.receiver_notified_at(incident.id, it).is_some()) {
             if World::has_event_filter(sim.world.seed) && sim.world.role(to) != HOOK {
-                sim.count("relapses despite an event filter");
+                sim.count(situation);
             }
             let has_entry = commit.iter().any(|change| {
                 matches!(change, Change::PutRow(entry)
@@ -102,7 +106,7 @@ impl Record {
             let skipped = &incident.scheduled.handoffs.skipped;
             sim.require(
                 has_entry || (sim.world.is_member(to) && skipped.contains(&channel(to))),
-                "a notified relapse reaches every receiver of the opening",
+                "a widening or notified relapse reaches every receiver of the opening",
                 format_args!("{} to {}", incident.id, CHANNELS[to]),
             );
         }

@@ -10,8 +10,11 @@ use crate::incident::TransitionKind::{
 };
 use crate::notify::channel::{ChannelKind, Route, StoredValue, event};
 use crate::notify::message::Message;
-use crate::notify::service::Service;
-use crate::notify::testkit::{START, channel_id, incident, route, routing, step, system_incident};
+use crate::notify::service::{Outgoing, SERVICES, Service, Settings};
+use crate::notify::testkit::{
+    START, channel_id, incident, route, routing, service_channel, step, system_incident,
+    webhook_channel,
+};
 
 /// Applies a transition and returns its notifications as `(channel, event)`.
 fn notified(incident: &mut Incident, kind: TransitionKind, routing: &Routing) -> Vec<(u8, String)> {
@@ -131,6 +134,47 @@ fn an_opened_only_route_gets_no_resolution() {
     );
     assert_eq!(notified(&mut global, Acknowledged, &routing), expect(&[]));
     assert_eq!(notified(&mut global, Resolved, &routing), expect(&[]));
+}
+
+#[test]
+fn every_page_passes_an_event_filter_to_each_service_but_not_to_a_webhook() {
+    for service in SERVICES {
+        let filtered = with_events(route(1, &[1, 2]), &["opened", "resolved"]);
+        let mut routing = routing(&[], vec![filtered]);
+        for channel in [service_channel(1, service), webhook_channel(2)] {
+            routing.channels.insert(channel.id, channel);
+        }
+        let mut incident = incident(Scope::Global);
+        assert_eq!(notified(&mut incident, Opened, &routing).len(), 2);
+        // The second widening is from global to global, and `Flapping` is a relapse.
+        for kind in [
+            Commented,
+            Narrowed,
+            Acknowledged,
+            Widened,
+            Widened,
+            Flapping,
+        ] {
+            step(&mut incident, kind);
+            let entries = plan(&mut incident, &[], &routing, START, &mut || 1);
+            let to: Vec<ChannelId> = entries.iter().map(|it| it.channel).collect();
+            if !matches!(kind, Widened | Flapping) {
+                assert_eq!(to, [], "{kind} to {service:?}");
+                continue;
+            }
+            assert_eq!(to, [channel_id(1)], "{kind} to {service:?}");
+            let body = Body::from_json(&entries[0].body).unwrap();
+            let outgoing = Outgoing {
+                message: Message::render(&body, &BTreeMap::new(), None),
+                body: Some(body),
+                key: entries[0].key.clone(),
+            };
+            let mut settings = Settings::default();
+            settings.set("url", "https://example.org/topic");
+            let requests = (service.requests)(&settings, &outgoing);
+            assert!(!requests.is_empty(), "{kind} to {service:?}");
+        }
+    }
 }
 
 #[test]

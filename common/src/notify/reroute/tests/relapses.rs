@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::incident::TransitionKind::Flapping;
-use crate::notify::channel::{ChannelKind, Sealed};
 use crate::notify::message::Message;
+use crate::notify::testkit::webhook_channel;
 use crate::notify::{receipts, resend};
 
 /// `--to 1 --then DELAY=2 --remind 10m`
@@ -102,28 +102,27 @@ fn without_updates(to: &[u8]) -> Route {
 }
 
 #[test]
-fn a_relapse_ignores_the_event_filter_except_for_a_webhook() {
+fn a_widening_or_relapse_ignores_the_event_filter_except_for_a_webhook() {
     for is_acknowledged in [false, true] {
         let resolutions = Route {
             events: vec!["resolved".to_owned()],
             ..route(2, &[3])
         };
         let mut outage = Outage::new(vec![without_updates(&[1, 2]), resolutions]);
-        let webhook = outage.routing.channels.get_mut(&channel_id(2)).unwrap();
-        webhook.kind = ChannelKind::Webhook {
-            shown: String::new(),
-            url: Sealed(Vec::new()),
-            secret: Sealed(Vec::new()),
-            template: None,
-            headers: BTreeMap::new(),
-        };
+        outage
+            .routing
+            .channels
+            .insert(channel_id(2), webhook_channel(2));
         outage.transition(Opened);
         outage.transition(TransitionKind::Widened);
         if is_acknowledged {
             outage.transition(Acknowledged);
         }
         outage.relapse_at(20);
-        assert_eq!(outage.sent(1), [("opened", 0), ("updated", 20)]);
+        assert_eq!(
+            outage.sent(1),
+            [("opened", 0), ("updated", 0), ("updated", 20)]
+        );
         assert_eq!(outage.sent(2), [("opened", 0)]);
         assert_eq!(outage.sent(3), []);
     }
