@@ -9,8 +9,8 @@ use vigilmon_model::time::Time;
 
 use crate::fleet::coverage::abbreviated;
 use crate::heartbeat::Heartbeat;
-use crate::notify::channel::{Route, event};
-use crate::notify::matching::{Case, picks};
+use crate::notify::channel::{Channel, ChannelKind, Route, event};
+use crate::notify::matching::{Case, asks_for, picks};
 use crate::notify::routing::Routing;
 use crate::notify::unheard::Watched;
 use crate::rotation::Overrides;
@@ -142,10 +142,45 @@ pub fn shares_system_incidents<'a>(
         || notify_lists.filter(|it| !it.is_empty()).any(list_divides)
 }
 
+/// The warning about the webhooks that receive an incident's opening from a route, but no later page.
+/// It is not one of the [`Gaps`], because a ticket system may want that filter.
+#[doc(hidden)]
+#[must_use]
+pub fn filtered_webhooks_warning(
+    route: &Route,
+    channels: &BTreeMap<ChannelId, Channel>,
+) -> Option<String> {
+    if !asks_for(&route.events, event::OPENED) || asks_for(&route.events, event::UPDATED) {
+        return None;
+    }
+    let steps = route.then.iter().flat_map(|step| &step.to);
+    let mut ids: Vec<ChannelId> = route.to.iter().chain(steps).copied().collect();
+    for rotation in Vec::from_iter(
+        ids.iter()
+            .filter_map(|id| channels.get(id)?.kind.rotation()),
+    ) {
+        ids.extend(rotation.members.iter().flatten());
+        ids.extend(rotation.otherwise);
+    }
+    let webhooks: BTreeSet<&str> = ids
+        .iter()
+        .filter_map(|id| channels.get(id))
+        .filter(|it| matches!(it.kind, ChannelKind::Webhook { .. }))
+        .map(|it| it.name.as_str())
+        .collect();
+    (!webhooks.is_empty()).then(|| {
+        format!(
+            "this route does not notify webhooks when an open incident widens or relapses ({}); if \
+             one pages someone, add `updated` to the route's events",
+            abbreviated(webhooks.iter().copied())
+        )
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::notify::testkit::{channel_id, route, routing};
+    use crate::notify::testkit::{add_rotation, channel_id, route, routing, then, webhook_channel};
 
     fn is_shared(notify: &[u8], routing: &Routing) -> bool {
         let notify: Vec<ChannelId> = notify.iter().copied().map(channel_id).collect();
@@ -160,6 +195,28 @@ mod tests {
         assert!(!is_shared(&[1, 2], &routing));
         routing.report_only.insert(channel_id(2));
         assert!(!is_shared(&[2], &routing));
+    }
+
+    #[test]
+    fn a_filter_without_updated_warns_about_each_webhook_that_the_route_can_notify() {
+        let mut routing = routing(&[1], Vec::new());
+        routing.channels.insert(channel_id(2), webhook_channel(2));
+        add_rotation(&mut routing, 3, &[1, 2]);
+        for (events, route, is_warned) in [
+            ("opened resolved", route(1, &[1, 2]), true),
+            ("opened", then(route(1, &[1]), &[(60, &[2])]), true),
+            ("opened", route(1, &[3]), true),
+            ("opened", route(1, &[1]), false),
+            ("opened updated", route(1, &[2]), false),
+            ("resolved system", route(1, &[2]), false),
+            ("", route(1, &[2]), false),
+        ] {
+            let events = events.split_whitespace().map(str::to_owned).collect();
+            let route = Route { events, ..route };
+            let warning = filtered_webhooks_warning(&route, &routing.channels);
+            let lists_webhook = warning.map(|it| it.contains("(channel-2)"));
+            assert_eq!(lists_webhook, is_warned.then_some(true), "{route:?}");
+        }
     }
 
     #[test]

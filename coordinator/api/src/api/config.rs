@@ -14,6 +14,7 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::{MonitorDraft, MonitorSpec, MovedSecrets};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::ChannelKind;
+use vigilmon_common::notify::gaps::filtered_webhooks_warning;
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::objective::{Objective, Relabeling};
 use vigilmon_common::plural::counted;
@@ -337,6 +338,17 @@ fn plan_steps(
     {
         for warning in super::warnings::new_gaps(current, &current.with(plan), now) {
             add_warning(&mut step.advice, &warning);
+        }
+    }
+    if !plan.routes.is_empty() {
+        let after = current.with(plan);
+        let route_steps = steps
+            .iter_mut()
+            .filter(|it| it.object == Object::Route.as_str());
+        for (step, save) in route_steps.zip(&plan.routes) {
+            if let Some(warning) = filtered_webhooks_warning(&save.now, &after.channels) {
+                add_warning(&mut step.advice, &warning);
+            }
         }
     }
     if !extras.objectives.is_empty() {

@@ -4,7 +4,7 @@ use vigilmon_common::id::RouteId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::explain::{self, Explanation};
-use vigilmon_common::notify::gaps::Gaps;
+use vigilmon_common::notify::gaps::{Gaps, filtered_webhooks_warning};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::Watched;
@@ -154,9 +154,12 @@ pub fn find(ctx: &Viewer, reference: &str) -> Result<Route> {
 async fn save(ctx: &Editor, draft: RouteDraft, replaces: Option<Replaces>) -> Result<v1::Route> {
     let before = ctx.compact_configuration();
     let saved = ctx.save_route(draft, replaces).await?;
+    let after = ctx.compact_configuration();
+    let mut warnings = new_gaps(&before, &after, ctx.now());
+    warnings.extend(filtered_webhooks_warning(&saved, &after.channels));
     Ok(v1::Route {
         unheard: unrouted_since(ctx, &before),
-        warnings: new_gaps(&before, &ctx.compact_configuration(), ctx.now()),
+        warnings,
         ..to_wire(ctx, &saved)
     })
 }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use serde_json::json;
 use vigilmon_tests::target::{Behaviour, Target};
-use vigilmon_tests::{receiver, wait};
+use vigilmon_tests::{command_line, receiver, wait};
 
 use crate::fixture::{Fixture, HOOK, MAIL, WAIT_TIMEOUT, wall_time, without_scheme};
+use crate::form_client::DashboardSession;
 use crate::heartbeats::time;
 
 /// The name of the escalation channel and of its inbox.
@@ -329,6 +330,35 @@ fn a_route_that_matches_nothing_is_saved_with_a_warning() {
     };
     assert!(warns_of_no_match("mistyped", "team=wbe"));
     assert!(!warns_of_no_match("web", "team=web"));
+}
+
+#[test]
+fn every_way_to_save_a_route_warns_if_a_webhook_would_miss_a_widening() {
+    const WARNING: &str = "widens or relapses";
+    let fixture = Fixture::start();
+    let is_printed = |line: &str| {
+        let done = fixture.cli.run(&command_line::words(line));
+        assert_eq!(done.code, 0, "{done:#?}");
+        let words = done
+            .out
+            .split_whitespace()
+            .chain(done.err.split_whitespace());
+        Vec::from_iter(words).join(" ").contains(WARNING)
+    };
+    assert!(is_printed(&format!(
+        "route add pager --event opened,resolved --to {HOOK}"
+    )));
+    assert!(!is_printed("route edit pager --event opened,updated"));
+
+    let file = format!("routes: [{{name: pager, match: {{event: [opened]}}, to: {HOOK}}}]");
+    std::fs::write(fixture.up.folder().join("routes.yaml"), file).unwrap();
+    assert!(is_printed("apply -f routes.yaml"));
+    assert!(!is_printed("apply -f routes.yaml"));
+
+    let editor = DashboardSession::sign_in(&fixture.up, "editor");
+    let form = "/alerts/routing/pager/edit";
+    let saved = editor.submit_form(form, &editor.get(form), &[("remind", "1h")]);
+    assert!(saved.body.contains(WARNING), "{}", saved.body);
 }
 
 #[test]
