@@ -68,6 +68,7 @@ mod rules;
 mod saved;
 mod scope;
 mod snapshot;
+mod spread;
 mod summary;
 mod times;
 mod verification;

@@ -102,7 +102,7 @@ pub enum Resolution {
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum TransitionKind {
     Opened,
-    /// From regional to global.
+    /// From regional to global, or from global to global when the outage becomes total.
     Widened,
     /// From global to regional.
     Narrowed,
@@ -261,13 +261,21 @@ impl Incident {
         self.transitions.iter().rfind(is_page)
     }
 
-    /// When it opened, or last became global or relapsed. This includes a relapse that was not notified.
+    /// When it opened, or last widened or relapsed. This includes a relapse that was not notified.
     #[doc(hidden)]
     #[must_use]
     pub fn failed_at(&self) -> Time {
-        let relapsed = self.up_spans.ended.last().map(|&(_, at)| at);
-        let paged = self.last_page().map(|it| it.at);
-        paged.max(relapsed).unwrap_or(self.decided_at)
+        self.failed_at_given(self.last_page().map(|it| it.at))
+    }
+
+    /// Like [`Self::failed_at`], but not in the future after the clock was set back.
+    pub(crate) fn failed_at_on_current_clock(&self) -> Time {
+        self.failed_at_given(self.last_page().map(|it| self.time_of(it)))
+    }
+
+    fn failed_at_given(&self, paged_at: Option<Time>) -> Time {
+        let relapsed_at = self.up_spans.ended.last().map(|&(_, at)| at);
+        paged_at.max(relapsed_at).unwrap_or(self.decided_at)
     }
 
     /// How much of its duration the monitor was up; `None` unless it flapped and has ended.
@@ -346,6 +354,12 @@ impl Incident {
     pub fn last_scoped(&self) -> Option<&Transition> {
         let mut newest_first = self.transitions.iter().rev();
         newest_first.find(|t| t.kind.sets_scope())
+    }
+
+    /// The first transition since which the scope has not changed.
+    pub(crate) fn last_scope_change(&self) -> Option<&Transition> {
+        let newest_first = self.transitions.iter().rev();
+        newest_first.take_while(|t| t.scope == self.scope).last()
     }
 }
 

@@ -51,7 +51,7 @@ const REGRESSIONS: &[u64] = &[
     553,       // an idle agent hid that its region was blind
     644,       // no confirmation check after too few successes
     708,       // a returned and a lost region covered a monitor, although never together
-    719,       // reaches the rare exemption of the drill, which the sample must cover
+    719,       // the incident of two lost regions hid an outage in the third
     730,       // an outage joined a round that had found nothing
     1168,      // replayed votes opened an incident later
     1608,      // a clock that was set back delayed a fired step for the incoming member
@@ -106,7 +106,7 @@ const SITUATIONS: &[&str] = &[
     "crash loops timed",
     "denials timed after a pass",
     "drills",
-    "drills exempt behind an unknown monitor's incident",
+    "drills behind a region that keeps failing",
     "escalations",
     "failing members replaced",
     "flapping monitors",
@@ -159,6 +159,7 @@ const SITUATIONS: &[&str] = &[
     "uses of a digest's link",
     "widenings",
     "widenings despite an event filter",
+    "widenings from global to global",
     "windows ended early",
 ];
 /// The number of seeds that run twice to verify determinism.

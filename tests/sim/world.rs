@@ -170,9 +170,9 @@ impl World {
         matches!(seed % 1000, 260..300 | 580..590 | 930..940)
     }
 
-    /// Whether the `on-call` route lists only `opened` and `resolved`. All of these worlds have relapses.
+    /// Whether the `on-call` route lists only `opened` and `resolved`. These worlds have relapses or widenings.
     pub(crate) fn has_event_filter(seed: u64) -> bool {
-        matches!(seed % 1000, 375..395 | 450..465)
+        matches!(seed % 1000, 375..395 | 450..465) || Self::missing_votes(seed).is_some()
     }
 
     pub(crate) fn has_declines(seed: u64) -> bool {

@@ -31,6 +31,7 @@ impl MonitorState {
                     break;
                 }
             }
+            self.note_lasting_passes();
             self.notify_relapse(now, effects);
             self.update_pending(now);
             self.request_deadline_checks(now, effects);
@@ -172,10 +173,15 @@ impl MonitorState {
         }
     }
 
-    /// When the open global incident opened or last widened, or the clock last jumped.
+    /// When the open incident last became global, or the clock last jumped.
     fn global_since(&self) -> Option<Time> {
         let incident = self.incident().filter(|it| it.scope == Scope::Global)?;
-        Some(incident.last_scoped()?.at.max(incident.counted_from()))
+        Some(
+            incident
+                .last_scope_change()?
+                .at
+                .max(incident.counted_from()),
+        )
     }
 
     /// Whether the previous status is Up or Degraded, ignoring the unpublished Unknown after a restart.
@@ -247,6 +253,7 @@ impl MonitorState {
             .chain(self.disregard_deadlines())
             .chain(self.held_until())
             .chain(self.relapse_due_at())
+            .chain(self.total_outage_due_at())
             .chain(self.incident().and_then(|it| it.unreported_until()))
             .chain(self.next_recovery_poll())
             .chain(self.degraded_clears_at())

@@ -10,7 +10,9 @@ use vigilmon_model::time::Time;
 use super::MonitorState;
 use super::region::RegionState;
 use super::voter::{Vote, Voter};
-use crate::incident::{AgentEvidence, Evidence, RegionEvidence, Resolution, Scope, VoteState};
+use crate::incident::{
+    AgentEvidence, Evidence, LASTING_RELAPSE, RegionEvidence, Resolution, Scope, VoteState,
+};
 
 /// The type of decision, which selects the wording of the evidence.
 pub(super) enum Decision<'a> {
@@ -18,6 +20,8 @@ pub(super) enum Decision<'a> {
     /// The indexes of the regions that have failed for `regional_after`.
     OpenedRegional(&'a [usize]),
     Widened,
+    /// The outage of a global incident has become total.
+    Spread,
     /// The indexes of the disregarded regions.
     Narrowed(&'a [usize]),
     Flapping,
@@ -182,6 +186,14 @@ impl MonitorState {
                     "{}, the incident would have stayed regional",
                     self.without_down()
                 ),
+            ),
+            Decision::Spread => (
+                format!(
+                    "{} still passed {} or more after the last alert, but no region votes up now",
+                    self.names(|it| it.is_down() && it.has_lasting_passes, ", "),
+                    format_seconds(LASTING_RELAPSE),
+                ),
+                "with one up vote, the incident would not have alerted again".to_owned(),
             ),
             Decision::OpenedRegional(indexes) => self.describe_regional_failure(indexes),
             Decision::Narrowed(indexes) if !are_passes_enough => self.describe_disregard(indexes),

@@ -43,14 +43,8 @@ impl MonitorState {
     pub(super) fn last_passes(&self, regions: &[Region]) -> Vec<LastPass> {
         let of_region = |region: &Region| {
             let voters = || self.voters.iter().filter(|it| it.region == *region);
-            let passes = voters().filter_map(|voter| {
-                let streak = voter.streak.as_ref()?;
-                let at = match streak.is_down() {
-                    true => streak.last_opposite,
-                    false => Some(streak.started),
-                };
-                Some((at, voter.last_pass()?))
-            });
+            let passes = voters()
+                .filter_map(|it| Some((it.streak.as_ref()?.last_pass_at(), it.last_pass()?)));
             let (_, last) = passes.max_by_key(|(at, _)| *at)?;
             let is_stable = voters().all(|voter| {
                 let agrees = voter

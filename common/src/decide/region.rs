@@ -59,6 +59,8 @@ pub(super) struct RegionState {
     pub(super) awaits_repair: bool,
     /// When its last repair began. Valid only without `awaits_repair`.
     pub(super) repaired_at: Time,
+    /// Whether it has [kept passing](super::spread) since the global incident last paged.
+    pub(super) has_lasting_passes: bool,
     /// Since when the region has had no vote.
     pub(super) silent_since: Option<Time>,
     /// The start of the streak for which a recheck was requested at `regional_after`.
@@ -116,6 +118,7 @@ impl RegionState {
             recovered: false,
             awaits_repair: true,
             repaired_at: Time::EPOCH,
+            has_lasting_passes: false,
             silent_since: Some(now),
             rechecked_streak: Time::EPOCH,
         }
@@ -163,6 +166,7 @@ impl RegionState {
             recovered: _,
             awaits_repair: _,
             repaired_at,
+            has_lasting_passes: _,
             silent_since,
             rechecked_streak,
         } = self;

@@ -5,6 +5,7 @@
 //! | none     | k confirmed Down votes                                     | global                |
 //! | none     | a live Down result ≥ `regional_after` into its streak      | regional              |
 //! | regional | k confirmed Down votes                                     | global                |
+//! | global   | the outage [has become total](super::spread)               | global, pages again   |
 //! | global   | refuted for 60 s: Up votes make k Down votes impossible    | regional              |
 //! | global   | the same with disregarded regions, and a region votes Down | regional              |
 //! | global   | the same with disregarded regions, and no Down vote        | resolved (unobserved) |
@@ -55,7 +56,9 @@ impl MonitorState {
             Some(Scope::Global) => {
                 self.add_affected_regions();
                 self.note_repairs();
-                self.resolve_if_recovered(now, effects) || self.narrow_if_refuted(now, effects)
+                self.resolve_if_recovered(now, effects)
+                    || self.narrow_if_refuted(now, effects)
+                    || self.widen_if_total(now, effects)
             }
             Some(Scope::Regional) => {
                 self.add_affected_regions();
@@ -358,8 +361,8 @@ impl MonitorState {
         effects.push(Effect::Transition(changed));
     }
 
-    /// Changes the incident's scope as of `since`. Widening clears the acknowledgment.
-    fn rescope(
+    /// Sets the incident's scope as of `since`. Widening clears the acknowledgment.
+    pub(super) fn rescope(
         &mut self,
         scope: Scope,
         decided: &Decision<'_>,

@@ -53,6 +53,14 @@ impl Streak {
     pub(super) fn is_down(&self) -> bool {
         self.kind == OutcomeKind::Down
     }
+
+    /// The start of the agent's last passed check.
+    pub(super) fn last_pass_at(&self) -> Option<Time> {
+        match self.is_down() {
+            true => self.last_opposite,
+            false => Some(self.started),
+        }
+    }
 }
 
 /// One agent's voting state for a monitor.

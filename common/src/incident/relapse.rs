@@ -74,14 +74,16 @@ impl Incident {
     }
 
     /// The transitions that select channels and schedule escalation steps and reminders: those that
-    /// set the scope or cleared an acknowledgment.
+    /// changed the scope or cleared an acknowledgment. Other pages would postpone the pending steps, and
+    /// a recurring outage could do so forever.
     pub(crate) fn alerts(&self) -> impl Iterator<Item = &Transition> {
-        let mut is_acknowledged = false;
+        let (mut is_acknowledged, mut scope) = (false, None);
         self.transitions.iter().filter(move |it| {
             let clears = is_acknowledged && it.pages_again();
             is_acknowledged =
                 it.kind == TransitionKind::Acknowledged || (is_acknowledged && !clears);
-            clears || it.kind.sets_scope()
+            let changes_scope = it.kind.sets_scope() && scope.replace(it.scope) != Some(it.scope);
+            clears || changes_scope
         })
     }
 

@@ -62,7 +62,7 @@ pub struct Update {
 /// The notifications that are held under the same conditions.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Kind {
-    /// The first notification of an incident, or of its becoming global.
+    /// The first notification of an incident, or of its widening.
     Opening,
     /// An escalation step or a reminder.
     FollowUp,

@@ -384,7 +384,7 @@ fn of_monitor(
             "no region is failing; the incident stays open for the regions that have not confirmed \
              the recovery",
         ),
-        "widened" => message.add_fact("Change", "the regional incident became global"),
+        "widened" => message.add_fact("Change", "the outage has spread"),
         "narrowed" if missing.is_empty() => message.add_fact(
             "Change",
             "the incident became regional; the other regions recovered",

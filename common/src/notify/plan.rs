@@ -1,9 +1,9 @@
 //! Creates the outbox entries for a transition: which channels are notified, and with which event.
 //!
 //! # Rules
-//! - An *alert* is a transition that sets the scope (opened, widened, narrowed), or a relapse that
-//!   clears an acknowledgment. It goes to the channels that a route or the monitor's `notify` selects
-//!   now, and to all previously notified channels.
+//! - An *alert* is the opening, a change of scope, or any other page that clears an acknowledgment.
+//!   It goes to the channels that a route or the monitor's `notify` selects now, and to all
+//!   previously notified channels.
 //! - Other updates and the resolution go to the previously notified channels, even if the routes
 //!   have changed.
 //! - The event filter that a route had when it matched stays in effect: `opened` alone gets no

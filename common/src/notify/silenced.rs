@@ -5,7 +5,7 @@
 //!
 //! | Notification                                        | During a silence                  |
 //! |-----------------------------------------------------|-----------------------------------|
-//! | Opening, change to global scope, relapse, warning   | Held, then evaluated again        |
+//! | Opening, widening, relapse, warning                 | Held, then evaluated again        |
 //! | Escalation step, reminder                           | Postponed                         |
 //! | Acknowledgment or resolution, to a notified channel | Sent                              |
 //! | Anything else                                       | Suppressed                        |
@@ -162,7 +162,7 @@ fn fire(
         let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
         return withdraw(entry, &format!("{by} acknowledged the incident {during}"));
     }
-    // The relapse of an unacknowledged incident follows the last alert.
+    // A later page of an unacknowledged incident can follow the last alert.
     let alert = incident.last_alert().map(|it| it.seq);
     let mut transitions = incident.transitions.iter();
     let Some(transition) = transitions.find(|it| it.seq == entry.seq && Some(it.seq) >= alert)

@@ -3,7 +3,7 @@
 //! # Rules
 //! - [`begin`] creates a waiting outbox entry in the transition's commit for each channel that is
 //!   not yet notified, due at its earliest step. Delays count from the opening, and restart when
-//!   the incident becomes global or a relapse clears its acknowledgment.
+//!   the incident becomes global, or a widening or relapse clears its acknowledgment.
 //! - When the entry is due, the incident's owner calls [`fire`], which sends the current state. The
 //!   step is canceled if the incident is resolved, acknowledged or has another scope, or if the
 //!   channel is already notified or no longer routed. If the delay was increased, it is postponed.
@@ -382,9 +382,10 @@ pub(super) fn start_transition(incident: &Incident) -> Option<&Transition> {
 
 /// Why the waiting entries of earlier transitions are canceled.
 pub(super) fn reset_cause(incident: &Incident) -> &'static str {
-    match incident.last_alert().is_some_and(Transition::is_relapse) {
-        true => "the incident relapsed",
-        false => "the incident's scope changed",
+    match incident.last_alert() {
+        Some(alert) if alert.is_relapse() => "the incident relapsed",
+        Some(alert) if alert.kind == TransitionKind::Widened => "the incident widened",
+        Some(_) | None => "the incident's scope changed",
     }
 }
 

@@ -120,7 +120,7 @@ fn silence(first: Duration, lost: Duration, rng: &mut Rng) -> Sequence {
     ]
 }
 
-/// With `is_final`, the agents die instead of returning, which leaves the drill an incident that it must exempt.
+/// With `is_final`, the agents die instead of returning, so the drill begins during a global incident.
 fn partition(first: Duration, lost: Duration, is_final: bool, rng: &mut Rng) -> Sequence {
     let restored = lost + secs(30 * 60);
     let (how, end) = (Link::Cut, restored + secs(300));

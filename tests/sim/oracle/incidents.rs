@@ -59,7 +59,7 @@ impl Record {
             // too.
             let is_held = sim.world.has_holds()
                 && incident.scope != Scope::System
-                && !transition.kind.sets_scope()
+                && (!transition.kind.sets_scope() || stays_global(incident, transition))
                 && self.notified_at(incident.id, HOOK).is_none();
             let is_unrouted = !sim.world.routes_scope(transition.scope)
                 && self.notified_at(incident.id, HOOK).is_none();
@@ -225,6 +225,23 @@ impl Record {
         let mut named = named.map(|region| sim.world.region(region.as_str()));
         let counts = |region: &usize| spec.regions.contains(&sim.world.regions[*region]);
         match (transition.kind, incident.resolution) {
+            (Widened, _) if stays_global(incident, transition) => {
+                sim.count("widenings from global to global");
+                require(
+                    votes.confirmed_down() > 0 && !votes.has_sure_up_vote(),
+                    "a global incident widens only if a region fails and none passes",
+                );
+                let mut earlier = incident
+                    .transitions
+                    .iter()
+                    .filter(|it| it.seq < transition.seq);
+                require(
+                    self.clock_set_at.is_some()
+                        || earlier
+                            .all(|it| !it.kind.sets_scope() || it.at + secs(600) <= transition.at),
+                    "a global incident widens at most every ten minutes",
+                );
+            }
             (Opened | Widened, _) if transition.scope == Scope::Global => {
                 sim.count(if transition.kind == Opened {
                     "global incidents"
@@ -543,12 +560,21 @@ impl Record {
     }
 }
 
+/// Whether a transition widens an incident that was already global.
+fn stays_global(incident: &Incident, transition: &Transition) -> bool {
+    let previous = incident
+        .transitions
+        .iter()
+        .rfind(|it| it.seq < transition.seq);
+    transition.kind == Widened && previous.is_some_and(|it| it.scope == Scope::Global)
+}
+
 fn check_structure(sim: &Sim, incident: &Incident) {
     let follows = |pair: &[Transition]| {
         let scopes = (pair[0].scope, pair[1].scope);
         let is_allowed = match pair[1].kind {
             Opened => false,
-            Widened => scopes == (Scope::Regional, Scope::Global),
+            Widened => matches!(scopes, (Scope::Regional | Scope::Global, Scope::Global)),
             Narrowed => scopes == (Scope::Global, Scope::Regional),
             _ => scopes.0 == scopes.1,
         };

@@ -445,11 +445,20 @@ impl Votes<'_> {
         !self.record.regions[region].was_quarantined && self.agents_in(region).any(has_vote)
     }
 
-    /// Since when so many regions have surely voted Up that the others cannot reach the quorum.
-    pub(super) fn surely_refuted_since(&self) -> Option<Duration> {
+    /// For each region that surely votes Up, since when.
+    fn sure_up_votes(&self) -> Vec<Duration> {
         let agents = self.voting_regions().into_iter();
         let agents = agents.filter_map(|region| self.only_agent(region));
-        let mut since: Vec<Duration> = agents.filter_map(|it| self.live_up_since(it)).collect();
+        agents.filter_map(|it| self.live_up_since(it)).collect()
+    }
+
+    pub(super) fn has_sure_up_vote(&self) -> bool {
+        !self.sure_up_votes().is_empty()
+    }
+
+    /// Since when so many regions have surely voted Up that the others cannot reach the quorum.
+    pub(super) fn surely_refuted_since(&self) -> Option<Duration> {
+        let mut since = self.sure_up_votes();
         since.sort_unstable();
         since
             .get(self.spec.regions.len() - required(self.spec))

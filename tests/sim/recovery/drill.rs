@@ -4,17 +4,19 @@
 
 use std::time::Duration;
 
-use vigilmon_common::incident::Scope;
+use tokio::time::sleep;
 use vigilmon_common::monitor::MonitorSpec;
 
 use super::Recovery;
 use crate::faults::Kind;
-use crate::oracle::{Record, required};
-use crate::world::secs;
+use crate::oracle::{Record, window};
+use crate::world::{World, secs};
 
 const MONITORS_MAX: usize = 3;
 /// A relapse that follows no "up for now" is notified after this time.
 const LASTING_RELAPSE: Duration = secs(600);
+/// Longer than the ten minutes of passes after which a total outage pages again.
+const PARTIAL_OUTAGE: Duration = secs(720);
 
 impl Recovery<'_> {
     /// Call this when the outbox is empty.
@@ -32,25 +34,39 @@ impl Recovery<'_> {
             .await;
         self.drain_outbox().await;
 
-        let (began, mut deadlines, mut outages) = (sim.now(), Vec::new(), Vec::new());
-        for (monitor, spec) in self.monitors_to_drill() {
-            if self.is_exempt(*monitor, spec) {
-                sim.count("drills exempt behind an unknown monitor's incident");
-            } else {
-                let bound = sim.record().report_bound(sim, *monitor) + LASTING_RELAPSE;
-                deadlines.push((began + bound, *monitor));
-            }
-            let outage = Kind::Outage {
-                host: sim.world.host(*monitor),
-                region: None,
-                silent: false,
-            };
-            if !outages.contains(&outage) {
-                self.inject(outage);
-                outages.push(outage);
-            }
+        let monitors = self.monitors_to_drill();
+        let mut outages = self.page_for_outage(&monitors).await;
+        if World::missing_votes(sim.world.seed).is_some()
+            && let Some(region) = self.region_to_keep_failing(&monitors)
+        {
+            sim.count("drills behind a region that keeps failing");
+            let partial = self.fail_hosts(&monitors, Some(region));
+            outages.into_iter().for_each(|it| self.end_fault(it));
+            let longest_window = monitors.iter().map(|(_, spec)| window(spec)).max();
+            sleep(PARTIAL_OUTAGE + longest_window.unwrap_or_default() * 2).await;
+            self.drain_outbox().await;
+            outages = self.page_for_outage(&monitors).await;
+            outages.extend(partial);
         }
+        outages.into_iter().for_each(|it| self.end_fault(it));
+    }
+
+    /// Fails the monitors in all regions, and waits for a page about each. Returns the ongoing faults.
+    async fn page_for_outage(&self, monitors: &[&(usize, MonitorSpec)]) -> Vec<Kind> {
+        let (sim, began) = (self.sim, self.sim.now());
+        let deadline = |(monitor, spec): &&(usize, MonitorSpec)| {
+            let record = sim.record();
+            // No confirmation checks run during a global incident.
+            let scheduled_checks = match record.monitors[*monitor].open {
+                Some(_) => spec.interval * (u32::from(spec.failures.get()) + 1),
+                None => Duration::ZERO,
+            };
+            let bound = record.report_bound(sim, *monitor) + LASTING_RELAPSE + scheduled_checks;
+            (began + bound, *monitor)
+        };
+        let mut deadlines = Vec::from_iter(monitors.iter().map(deadline));
         deadlines.sort_unstable();
+        let outages = self.fail_hosts(monitors, None);
         for (deadline, monitor) in deadlines {
             sim.count("drills");
             self.within(
@@ -61,7 +77,32 @@ impl Recovery<'_> {
             )
             .await;
         }
-        outages.into_iter().for_each(|it| self.end_fault(it));
+        outages
+    }
+
+    /// Injects one outage for each host of these monitors.
+    fn fail_hosts(&self, monitors: &[&(usize, MonitorSpec)], region: Option<usize>) -> Vec<Kind> {
+        let mut outages = Vec::new();
+        for (monitor, _) in monitors {
+            let outage = Kind::Outage {
+                host: self.sim.world.host(*monitor),
+                region,
+                silent: false,
+            };
+            if !outages.contains(&outage) {
+                self.inject(outage);
+                outages.push(outage);
+            }
+        }
+        outages
+    }
+
+    /// A region that votes on each of the monitors, and is not the only one that does.
+    fn region_to_keep_failing(&self, monitors: &[&(usize, MonitorSpec)]) -> Option<usize> {
+        (0..self.agents.len()).find(|region| {
+            let mut voting = monitors.iter().map(|(_, spec)| self.voting_regions(spec));
+            voting.all(|it| it.len() > 1 && it.contains(region))
+        })
     }
 
     /// None of them has an ancestor on the host of another, or on its own.
@@ -87,15 +128,5 @@ impl Recovery<'_> {
             }
         }
         chosen
-    }
-
-    /// Until a repair is observed, the global incident of an unknown monitor covers further failures.
-    fn is_exempt(&self, monitor: usize, spec: &MonitorSpec) -> bool {
-        let open = self.sim.record().monitors[monitor]
-            .open
-            .as_ref()
-            .map(|it| it.scope);
-        open == Some(Scope::Global)
-            && self.voting_regions(spec).len() < required(&self.for_quorum(spec))
     }
 }

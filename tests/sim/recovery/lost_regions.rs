@@ -32,7 +32,8 @@ impl Recovery<'_> {
                 ),
                 MissingVotes::Silence => {
                     require(
-                        was_paged(second.at..second.until),
+                        ended_at.is_some_and(|&at| at < second.at)
+                            && was_paged(second.at..second.until),
                         "a silent region does not hold an incident forever",
                     );
                     require(

@@ -61,7 +61,8 @@ fn check_transition(state: &MonitorState, before: Option<&Incident>, after: &Inc
         TransitionKind::Opened => before.is_none() && after.status == IncidentStatus::Open,
         TransitionKind::Widened => {
             let from = before.map(|i| i.scope);
-            from == Some(Scope::Regional) && after.status == IncidentStatus::Open
+            let is_total = from == Some(Scope::Global) && state.count.up == 0;
+            (from == Some(Scope::Regional) || is_total) && after.status == IncidentStatus::Open
         }
         TransitionKind::Narrowed => {
             let from = before.map(|i| i.scope);
@@ -105,7 +106,9 @@ fn check_evidence(state: &MonitorState, before: Option<&Incident>, after: &Incid
         let confirmed = evidence.regions.iter().filter(|r| r.confirmed).count();
         let opens = matches!(last.kind, TransitionKind::Opened | TransitionKind::Widened);
         if opens && after.scope == Scope::Global {
-            assert!(confirmed >= usize::from(quorum.required()));
+            let was_global = before.is_some_and(|it| it.scope == Scope::Global);
+            let required = if was_global { 1 } else { quorum.required() };
+            assert!(confirmed >= usize::from(required));
         }
     }
     if let (Some(before), Some(resolution)) = (before, after.resolution) {

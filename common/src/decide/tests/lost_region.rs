@@ -5,6 +5,7 @@ use crate::incident::TransitionKind::{Narrowed, Opened, Resolved, Widened};
 
 mod disregarded;
 mod returning;
+mod spread;
 
 const UP: Outcome = Outcome::Up;
 const HOME: usize = 0;

@@ -132,7 +132,7 @@ fn a_regional_failure_is_labeled_regional() {
     let widened = text(&mut incident, Widened);
     assert!(widened.starts_with("DOWN: "), "{widened}");
     assert!(
-        widened.contains("Change: the regional incident became global\n"),
+        widened.contains("Change: the outage has spread\n"),
         "{widened}"
     );
     assert!(text(&mut incident, Narrowed).starts_with("REGIONAL: "));

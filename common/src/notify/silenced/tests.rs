@@ -28,6 +28,7 @@ struct Outage {
     incident: Incident,
     routing: Routing,
     entries: Vec<OutboxEntry>,
+    ids: std::ops::RangeFrom<u64>,
 }
 
 impl Outage {
@@ -36,6 +37,7 @@ impl Outage {
             incident: incident(Scope::Global),
             routing: routing(&[1, 2], vec![route]),
             entries: Vec::new(),
+            ids: 1..,
         }
     }
 
@@ -57,7 +59,7 @@ impl Outage {
                 &[],
                 &self.routing,
                 now,
-                &mut || 0,
+                &mut || self.ids.next().unwrap(),
             ));
         }
         self
@@ -81,7 +83,7 @@ impl Outage {
                 &[],
                 &self.routing,
                 now,
-                &mut || 0,
+                &mut || self.ids.next().unwrap(),
             ));
         }
     }
@@ -127,6 +129,19 @@ fn a_relapse_during_a_silence_is_notified_when_it_ends() {
     assert_eq!(outage.received(1), [("opened", 0), ("updated", 60)]);
     let body = &outage.sent().last().unwrap().body;
     assert!(body.contains("flapping"), "{body}");
+}
+
+#[test]
+fn an_outage_that_spreads_during_a_silence_is_notified_once_when_it_ends() {
+    for (from, expected) in [
+        (0, &[("opened", 60)][..]),
+        (1, &[("opened", 0), ("updated", 60)]),
+    ] {
+        let mut outage = Outage::new(route(1, &[1]));
+        outage.silence(from, 60);
+        outage.transitions(&[Opened, Widened]).until(999);
+        assert_eq!(outage.received(1), expected);
+    }
 }
 
 #[test]

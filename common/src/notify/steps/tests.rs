@@ -110,6 +110,29 @@ fn a_step_waits_from_the_commit_of_the_opening() {
 }
 
 #[test]
+fn a_widening_from_global_to_global_restarts_the_steps_only_after_an_acknowledgment() {
+    let mut fixture = Fixture::new(Scope::Global, escalating());
+    fixture.transition(Opened).transition(Widened);
+    assert_eq!(
+        fixture.notified(),
+        [(1, "incident.opened"), (1, "incident.updated")]
+    );
+    assert_eq!(fixture.waiting.len(), 1);
+    let fired = fixture.fire(0, START + 5 * MINUTE);
+    assert_eq!(
+        (fired.is_waiting(), fired.state),
+        (false, RowState::Pending)
+    );
+
+    let mut fixture = Fixture::new(Scope::Global, escalating());
+    fixture
+        .transition(Opened)
+        .transition(Acknowledged)
+        .transition(Widened);
+    assert_eq!(fixture.waiting[1].next_at, START + 7 * MINUTE);
+}
+
+#[test]
 fn a_clock_that_is_set_back_postpones_a_step_by_at_most_its_delay() {
     for (set_back, postponed) in [(2, 2), (5, 5), (6, 0), (120, 0)] {
         let mut fixture = Fixture::new(Scope::Global, escalating());
@@ -184,7 +207,11 @@ fn widening_clears_the_acknowledgment_and_restarts_escalation() {
         .transition(Widened);
     let due: Vec<Time> = fixture.waiting.iter().map(|entry| entry.next_at).collect();
     assert_eq!(due, [START + 5 * MINUTE, START + 7 * MINUTE]);
-    assert!(fixture.suppression_reason().contains("scope changed"));
+    assert!(
+        fixture
+            .suppression_reason()
+            .contains("the incident widened")
+    );
     let entry = fixture.fire(1, START + 7 * MINUTE);
     assert!(!entry.is_waiting() && entry.state == RowState::Pending);
     assert_ne!(fixture.waiting[0].key, fixture.waiting[1].key);

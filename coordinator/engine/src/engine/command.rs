@@ -65,7 +65,7 @@ pub(crate) struct OperatorAction {
     pub(crate) incident: IncidentId,
     pub(crate) by: Actor,
     pub(crate) kind: ActionKind,
-    /// The action is rejected if the incident has become global or relapsed after this time.
+    /// The action is rejected if the incident has widened or relapsed after this time.
     pub(crate) seen_at: Time,
     /// Receives the updated incident.
     pub(crate) reply: oneshot::Sender<Result<Incident, CommandError>>,

@@ -95,9 +95,13 @@ impl Oracle {
         };
         let failing: Vec<&SimAgent> = agents.iter().filter(fails).collect();
         let regions: BTreeSet<usize> = failing.iter().map(|agent| agent.region()).collect();
+        // An outage that becomes total needs no quorum, but no region may pass.
+        let was_global =
+            matches!(&incident.transitions[..], [.., it, _] if it.scope == Scope::Global);
+        assert!(!was_global || world.votes().1 == 0, "a region still passes");
         let needed = match incident.scope {
-            Scope::Global => usize::from(rules.quorum.required()),
-            Scope::Regional | Scope::System => 1,
+            Scope::Global if !was_global => usize::from(rules.quorum.required()),
+            Scope::Global | Scope::Regional | Scope::System => 1,
         };
         assert!(
             regions.len() >= needed,
