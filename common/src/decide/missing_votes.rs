@@ -86,10 +86,15 @@ impl MonitorState {
         failures.max()
     }
 
-    /// Failed checks prolong the wait, because they lead to a vote, unless the region is quarantined.
-    fn silence_ends_at(&self, index: usize) -> Option<Time> {
+    /// When the incident stops waiting for a region without a vote. Failed checks prolong the wait. Those
+    /// of a quarantined region do so only if it is affected, or it would hold every later incident.
+    pub(super) fn silence_ends_at(&self, index: usize) -> Option<Time> {
         let region = &self.regions[index];
-        let failed_at = self.last_failed_at(index).filter(|_| !region.abstains);
-        Some(region.silent_since.max(failed_at)? + self.rules.silence_timeout())
+        let is_affected = self.incident()?.named.contains(&region.name);
+        let failed_at = self
+            .last_failed_at(index)
+            .filter(|_| is_affected || !region.abstains);
+        let silent_since = region.silent_since?.max(failed_at.unwrap_or(Time::EPOCH));
+        Some(silent_since + self.rules.silence_timeout())
     }
 }

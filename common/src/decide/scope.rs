@@ -307,8 +307,8 @@ impl MonitorState {
 
     /// When to stop waiting for a region without a vote. `None` if it has recovered.
     pub(super) fn silence_deadline(&self, region: &RegionState) -> Option<Time> {
-        let silent = region.silent_since.filter(|_| !region.recovered)?;
-        Some(silent + self.rules.silence_timeout())
+        let index = self.regions.iter().position(|it| it.name == region.name)?;
+        self.silence_ends_at(index).filter(|_| !region.recovered)
     }
 
     /// Whether no region votes Down, and enough vote Up to resolve an incident.

@@ -71,26 +71,65 @@ fn a_stored_incident_waits_for_the_warm_up_before_a_repair_closes_it() {
 }
 
 #[test]
-fn the_only_failing_region_holds_the_incident_for_ten_minutes_after_its_loss_or_quarantine() {
-    for is_quarantined in [false, true] {
-        let mut world = acknowledged(any(3), "down up up");
-        let votes = if is_quarantined {
-            world.on(Input::Quarantined(&[region(0)])).unwrap();
-            "down up up"
-        } else {
-            "- up up"
-        };
-        world.vote_for(570, votes);
-        assert_eq!(
-            world.state.view(world.now).reason,
-            "the incident waits for a vote from af-south"
-        );
-        world.vote_for(60, votes);
+fn the_only_failing_region_holds_the_incident_for_ten_minutes_after_its_loss() {
+    let mut world = acknowledged(any(3), "down up up");
+    world.vote_for(570, "- up up");
+    assert_eq!(
+        world.state.view(world.now).reason,
+        "the incident waits for a vote from af-south"
+    );
+    world.vote_for(60, "- up up");
+    assert_stays_global(&mut world);
+    world.vote_for(90, "- up up");
+    closed(&mut world);
+    assert_pages(&mut world, "- down down", Opened);
+}
+
+fn quarantine(world: &mut World) {
+    world.on(Input::Quarantined(&[region(0)])).unwrap();
+}
+
+#[test]
+fn a_quarantine_keeps_an_incident_global_while_an_affected_region_fails() {
+    for (monitor, votes) in [(any(3), "down up up"), (monitor(3), "down down up")] {
+        let mut world = acknowledged(monitor, votes);
+        quarantine(&mut world);
+        world.vote_for(HOUR, votes);
         assert_stays_global(&mut world);
-        world.vote_for(90, votes);
-        closed(&mut world);
+        world.vote_for(HOUR, "down down down");
+        assert_eq!(world.transitions(), [Widened]);
+    }
+}
+
+#[test]
+fn passes_or_the_loss_of_a_quarantined_region_end_its_incident() {
+    for votes in ["up up up", "- up up"] {
+        let mut world = acknowledged(any(3), "down up up");
+        quarantine(&mut world);
+        world.vote_for(HOUR, "down up up");
+        world.vote_for(660, votes);
+        assert_eq!(world.transitions(), [Resolved], "{votes}");
         assert_pages(&mut world, &votes.replace("up", "down"), Opened);
     }
+}
+
+#[test]
+fn a_quarantine_keeps_a_regional_incident_open_while_its_region_fails() {
+    let mut world = World::regional();
+    quarantine(&mut world);
+    world.vote_for(HOUR, "down up up");
+    assert_eq!(world.transitions(), []);
+    world.vote_for(630, "- up up");
+    closed(&mut world);
+}
+
+#[test]
+fn a_region_that_was_quarantined_before_the_incident_does_not_hold_it() {
+    let mut world = World::up(monitor(3));
+    quarantine(&mut world);
+    world.vote_for(HOUR, "down down down");
+    world.vote_for(120, "down down up");
+    assert_eq!(world.transitions(), [Opened, Narrowed]);
 }
 
 #[test]
