@@ -1,12 +1,13 @@
 //! The engine's interface for the API layer. Commands are sent to the owner task, which validates
 //! them and replies.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot, watch};
-use vigilmon_common::decide::View;
+use vigilmon_common::decide::{Status, View};
+use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::{ActionKind, Incident, Subject};
 use vigilmon_common::monitor::draft::MonitorDraft;
@@ -387,6 +388,25 @@ impl Handle {
             true => self.project.incidents.open(),
             false => self.project.incidents.all(),
         }
+    }
+
+    /// The monitors and heartbeats that are down without an incident, because it was resolved with `--force`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn resolved_while_down(&self) -> HashSet<MonitorId> {
+        let mut down = HashSet::new();
+        for (&id, it) in self.project.statuses.read().iter() {
+            down.extend((it.status == Status::Down).then_some(id));
+        }
+        for (&id, it) in self.project.heartbeat_statuses.read().iter() {
+            down.extend((it.status == HeartbeatStatus::Down).then_some(id));
+        }
+        for incident in self.incidents(true) {
+            if let Subject::Monitor(facts) = &incident.subject {
+                down.remove(&facts.id);
+            }
+        }
+        down
     }
 
     /// See [`OperatorAction::seen_at`]. A system incident never fails again.

@@ -149,7 +149,7 @@ impl Handle {
     /// Uses incidents, because statuses are unknown after a start. The incident of a flapping
     /// monitor stays open while it is up.
     fn currently_down(&self) -> HashSet<MonitorId> {
-        let open = self.incidents(true);
+        let (open, resolved) = (self.incidents(true), self.resolved_while_down());
         let statuses = self.project.statuses.read();
         let is_up = |id: &MonitorId| {
             let status = statuses.get(id).map(|it| it.status);
@@ -159,6 +159,6 @@ impl Handle {
             Subject::Monitor(facts) if incident.scope == Scope::Global => Some(facts.id),
             Subject::Monitor(_) | Subject::System(_) => None,
         });
-        down.filter(|id| !is_up(id)).collect()
+        down.filter(|id| !is_up(id)).chain(resolved).collect()
     }
 }

@@ -1,7 +1,7 @@
 //! The read operations that every role has in the selected project.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, RwLockReadGuard};
 use std::time::Duration;
 
@@ -85,6 +85,7 @@ impl Viewer {
         pub fn heartbeat(reference: &str) -> Result<Arc<Heartbeat>, CommandError>;
         pub fn status_page(reference: &str) -> Result<Arc<PublicPage>, CommandError>;
         pub fn incidents(only_open: bool) -> Vec<Arc<Incident>>;
+        pub fn resolved_while_down() -> HashSet<MonitorId>;
         pub fn is_excluded(incident: &Incident) -> bool;
         pub fn built_in_regions() -> &[Region];
         pub fn routing() -> Arc<Routing>;

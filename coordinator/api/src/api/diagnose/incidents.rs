@@ -3,10 +3,8 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use vigilmon_common::decide::Status;
 use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::fleet::unjudged::outages;
-use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::incident::{Incident, Scope, Subject};
 use vigilmon_common::notify::matching::{self, Case};
 use vigilmon_common::notify::routing::Routing;
@@ -106,18 +104,7 @@ fn without_quorum(down: &[String], unreachable: &HashSet<String>) -> Vec<Finding
 
 /// Monitors and heartbeats that are down without an incident, because it was resolved with `--force`.
 pub(super) fn resolved_while_down(ctx: &Operator) -> Option<Finding> {
-    let mut down = HashSet::new();
-    for (&id, it) in ctx.statuses().read().iter() {
-        down.extend((it.status == Status::Down).then_some(id));
-    }
-    for (&id, it) in ctx.heartbeat_statuses().read().iter() {
-        down.extend((it.status == HeartbeatStatus::Down).then_some(id));
-    }
-    for incident in ctx.incidents(true) {
-        if let Subject::Monitor(facts) = &incident.subject {
-            down.remove(&facts.id);
-        }
-    }
+    let down = ctx.resolved_while_down();
     let directory = ctx.directory();
     let mut names: Vec<_> = down
         .into_iter()

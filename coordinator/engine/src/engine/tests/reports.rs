@@ -121,3 +121,48 @@ async fn a_report_has_only_the_monitors_of_the_current_labels() {
     assert_eq!((report.total, report.url.as_deref()), (1, None));
     fixture.stop().await;
 }
+
+#[tokio::test]
+async fn a_report_lists_what_is_still_down_after_a_forced_resolution() {
+    let labels = Some(customer("acme"));
+    let monitor = MonitorDraft {
+        labels: labels.clone(),
+        ..MonitorDraft::default()
+    };
+    let world = World::start(monitor).await;
+    let fixture = &world.fixture;
+    let heartbeat = HeartbeatDraft {
+        labels,
+        ..every(30 * DAY.as_secs())
+    };
+    let backup = fixture.create("backup", heartbeat).await;
+    fixture.channel("mail").await;
+    set_report(fixture, "acme").await;
+    let listed_next_day = async |outcome: Outcome| {
+        fixture.clock.advance(DAY);
+        world.report_for(secs(60), &vec![outcome; 3]).await;
+        fixture.settle().await;
+        let latest = reports(fixture).await.pop().unwrap();
+        Body::from_json(&latest.body)
+            .unwrap()
+            .data
+            .report
+            .unwrap()
+            .down
+    };
+
+    fixture.ping(backup, Signal::Fail).await;
+    assert_eq!(listed_next_day(down()).await, ["api", "backup"]);
+    for incident in fixture.engine.incidents(true) {
+        fixture
+            .engine
+            .resolve(by(), incident.id, true)
+            .await
+            .unwrap();
+    }
+    assert_eq!(listed_next_day(down()).await, ["api", "backup"]);
+    assert_eq!(fixture.engine.resolved_while_down().len(), 2);
+    fixture.ping(backup, Signal::Success).await;
+    assert_eq!(listed_next_day(UP).await, [""; 0]);
+    world.fixture.stop().await;
+}
