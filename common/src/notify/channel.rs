@@ -18,6 +18,7 @@ use crate::notify::body::Body;
 use crate::notify::delivery::RateLimit;
 use crate::notify::resend::is_undelivered;
 use crate::notify::service::Service;
+use crate::notify::service::twilio_call::TWILIO_CALL;
 use crate::notify::zone::Zone;
 use crate::report::ReportUpdate;
 use crate::rotation::{self, Overrides, Rotation};
@@ -309,6 +310,13 @@ impl ChannelKind {
     /// per incident, which is why it has no digests.
     pub(super) fn pages_until_acknowledged(&self) -> bool {
         matches!(self, Self::Post { .. }) && !self.uses_digests()
+    }
+
+    /// Whether its notifications are phone calls.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_call(&self) -> bool {
+        matches!(self, Self::Post { service, .. } if service.name == TWILIO_CALL.name)
     }
 
     /// The rate limit that deliveries must observe, if the service has one.

@@ -12,7 +12,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue
 use vigilmon_common::notify::delivery::{Attempted, Failure, FailureKind, limit_notice};
 use vigilmon_common::notify::message::Message;
 use vigilmon_common::notify::row::{OutboxEntry, message_key};
-use vigilmon_common::notify::service::twilio_call::{self, TWILIO_CALL};
+use vigilmon_common::notify::service::twilio_call;
 use vigilmon_common::notify::service::{Outgoing, Settings};
 use vigilmon_common::notify::{ack, template};
 use vigilmon_common::proxy::ProxySettings;
@@ -177,7 +177,7 @@ impl Senders {
             ChannelKind::Post {
                 service, settings, ..
             } => {
-                if **service == TWILIO_CALL
+                if channel.kind.is_call()
                     && attempt.entries.len() > 1
                     && !twilio_call::calls_for_digest(&readable_bodies(attempt.entries)?)
                 {

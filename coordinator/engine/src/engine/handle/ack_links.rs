@@ -28,6 +28,9 @@ impl Handle {
         link: DigestLink,
     ) -> Result<Vec<Arc<Incident>>, StoreError> {
         let history = &self.context.stores.history;
+        // A call is `sent` once it is queued, and leaves nothing to read if it is not answered.
+        let routing = self.project.routing();
+        let is_call = (routing.channels.get(&link.channel)).is_some_and(|it| it.kind.is_call());
         let mut covered = BTreeMap::new();
         let mut before = DeliveryPlace {
             at: link.at.moved(1),
@@ -38,7 +41,7 @@ impl Handle {
             for record in records.iter().filter(|it| it.attempt > 0) {
                 let attempt = LoggedAttempt {
                     at: record.at,
-                    is_delivered: record.result == DeliveryResult::Sent,
+                    is_delivered: record.result == DeliveryResult::Sent && !is_call,
                     message: record.message.as_ref().map(|it| (it.seq, it.body.as_str())),
                 };
                 let incident = record
@@ -56,7 +59,7 @@ impl Handle {
         Ok(covered.into_values().collect())
     }
 
-    /// Acknowledges an incident, unless it has become global or relapsed after `seen_at`.
+    /// Acknowledges an incident, unless it has widened or relapsed after `seen_at`.
     ///
     /// # Errors
     /// It has, or there is no such open incident.

@@ -27,7 +27,7 @@ fn press(call: &Received, key: char) -> String {
 }
 
 #[test]
-fn twenty_outages_cause_two_calls_and_one_key_cancels_every_escalation_step() {
+fn twenty_outages_cause_two_calls_and_a_key_acknowledges_only_its_own_call() {
     let up = Up::start(&Options::coordinator());
     let (cli, first, second) = (
         up.cli(),
@@ -52,15 +52,33 @@ fn twenty_outages_cause_two_calls_and_one_key_cancels_every_escalation_step() {
     assert_eq!(press(&calls[1], '2'), "Not acknowledged");
     assert_eq!(unacknowledged(&cli).len(), 20);
     assert_eq!(press(&calls[1], '1'), "Acknowledged");
-    assert_eq!(unacknowledged(&cli), [""; 0]);
+    assert_eq!(unacknowledged(&cli), ["job-00"]);
 
     // The steps and the acknowledgments are evaluated when they are due.
-    wait_for_results(&cli, "b-call", "suppressed", 20);
-    wait_for_results(&cli, "a-call", "suppressed", 20);
-    assert_eq!([first.requests().len(), second.requests().len()], [2, 0]);
+    let escalated = second.wait_for(1, PACED_TIMEOUT).remove(0);
+    assert!(escalated.text("/Twiml").contains("job-00"));
+    wait_for_results(&cli, "b-call", "suppressed", 19);
+    wait_for_results(&cli, "a-call", "suppressed", 19);
+    assert_eq!([first.requests().len(), second.requests().len()], [2, 1]);
     jobs[20].fail();
     let next = first.wait_for(3, WAIT_TIMEOUT).remove(2);
     assert!(next.text("/Twiml").contains("job-20"));
+    assert_eq!(press(&calls[0], '1'), "Acknowledged");
+    assert_eq!(unacknowledged(&cli), ["job-20"]);
+}
+
+#[test]
+fn a_call_that_reads_the_reminder_of_an_unanswered_outage_acknowledges_it() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, provider) = (up.cli(), Mock::start(twilio::respond));
+    add_phone(&cli, "phone", &provider);
+    ok(&cli, "route add all --to phone --remind 25s");
+    Job::many(&cli, 2).iter().for_each(Job::fail);
+    let call = provider.wait_for(2, PACED_TIMEOUT).remove(1);
+    assert!(call.text("/Twiml").contains("job-00"), "{call:?}");
+    wait_for_results(&cli, "phone", "sent", 3);
+    assert_eq!(press(&call, '1'), "Acknowledged");
+    assert_eq!(unacknowledged(&cli), [""; 0]);
 }
 
 #[test]
