@@ -11,6 +11,7 @@
 //! - A monitor's `notify` adds channels for global events. If it is empty and the project has no
 //!   routes, the default channels receive them.
 //! - A rotation stands for its channels that are on duty.
+//! - A call channel is selected only for critical incidents.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -293,10 +294,11 @@ pub fn picks<'a>(
         let to = routing.expand(&route.to).into_iter();
         to.map(move |channel| (channel, SelectionRule::Route(route)))
     });
-    let mut picks: Vec<_> = by_route.collect();
+    let is_accepted = |(channel, _): &(ChannelId, _)| routing.accepts(*channel, case);
+    let mut picks: Vec<_> = by_route.filter(is_accepted).collect();
     let everybody = || {
-        let all = routing.default_channels();
-        all.map(|it| (it.id, SelectionRule::Default))
+        let all = routing.default_recipients(case);
+        all.map(|channel| (channel, SelectionRule::Default))
     };
     match case.about {
         About::System => {
@@ -310,7 +312,8 @@ pub fn picks<'a>(
         }
         About::Monitor { .. } => {
             let own = routing.expand(notify).into_iter();
-            picks.extend(own.map(|channel| (channel, SelectionRule::Notify)));
+            let own = own.map(|channel| (channel, SelectionRule::Notify));
+            picks.extend(own.filter(is_accepted));
         }
     }
     picks
@@ -325,24 +328,20 @@ pub fn steps<'a>(
         About::Monitor { .. } => event::OPENED,
         About::System => event::SYSTEM,
     };
-    let routes: Vec<&Route> = matching_routes(case, routing)
-        .filter(|route| asks_for(&route.events, opening_event))
-        .collect();
-    routes.into_iter().flat_map(move |route| {
-        route
-            .then
-            .iter()
-            .enumerate()
-            .flat_map(move |(index, step)| {
-                let to = routing.expand(&step.to).into_iter();
-                to.map(move |channel| StepPick {
-                    channel,
-                    after: step.after,
-                    number: index + 1,
-                    route,
-                })
-            })
-    })
+    let mut picks = Vec::new();
+    for route in matching_routes(case, routing).filter(|it| asks_for(&it.events, opening_event)) {
+        for (number, step) in (1..).zip(&route.then) {
+            let to = routing.expand(&step.to).into_iter();
+            let to = to.filter(|channel| routing.accepts(*channel, case));
+            picks.extend(to.map(|channel| StepPick {
+                channel,
+                after: step.after,
+                number,
+                route,
+            }));
+        }
+    }
+    picks.into_iter()
 }
 
 fn matching_routes<'a>(case: &Case<'_>, routing: &'a Routing) -> impl Iterator<Item = &'a Route> {
@@ -379,3 +378,6 @@ pub(super) fn extended_events(notified: &NotifiedChannel, events: &[String]) -> 
     let kept = later.into_iter().filter(|event| asks_for(&both, event));
     kept.map(str::to_owned).collect()
 }
+
+#[cfg(test)]
+mod call_tests;

@@ -27,7 +27,7 @@ use crate::decide::MonitorState;
 use crate::heartbeat::HeartbeatState;
 use crate::incident::{Incident, IncidentStatus, Scheduled, ScheduledKind, ScheduledRow, Subject};
 use crate::notify::body::Body;
-use crate::notify::channel::event;
+use crate::notify::channel::{Channel, event};
 use crate::notify::dependencies::Kind;
 use crate::notify::matching::{Case, SelectionRule, asks_for, picks};
 use crate::notify::routing::Routing;
@@ -199,8 +199,11 @@ fn openings(
     now: Time,
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<OutboxEntry> {
-    let only_on_duty = is_default_routed(incident, notify, routing) && !is_unreported(incident);
-    if only_on_duty && !routing.has_rotations() {
+    // Default routing does not send an old outage to each new channel. A call channel that is older
+    // than the incident was usually left out because of a lower severity, which may have been raised.
+    let is_limited = is_default_routed(incident, notify, routing) && !is_unreported(incident);
+    let is_older_call = |it: &Channel| it.kind.is_call() && it.created_at < incident.decided_at;
+    if is_limited && !routing.has_rotations() && !routing.channels.values().any(is_older_call) {
         return Vec::new();
     }
     let mut picked = plan::selected_channels(incident, notify, routing);
@@ -210,7 +213,11 @@ fn openings(
     for (channel, events) in handoff::escalated(incident, routing) {
         picked.entry(channel).or_insert(events);
     }
-    picked.retain(|channel, _| !only_on_duty || routing.is_on_duty(*channel));
+    picked.retain(|id, _| {
+        !is_limited
+            || routing.is_on_duty(*id)
+            || routing.channels.get(id).is_some_and(is_older_call)
+    });
     let mut entries = Vec::new();
     for (&channel, events) in &picked {
         if steps::is_notified(incident, channel) || is_held(incident, channel) {

@@ -109,6 +109,21 @@ impl Routing {
         has_channel(&route.to) || route.then.iter().any(|step| has_channel(&step.to))
     }
 
+    /// Whether a rule may select a channel for an incident or warning. A call channel skips everything
+    /// but critical incidents, unless it is disabled and its fallback channel receives the copies.
+    pub(super) fn accepts(&self, id: ChannelId, case: &Case<'_>) -> bool {
+        let is_page = case.severity == Severity::Critical && case.warning.is_none();
+        let skips =
+            |it: &Channel| it.kind.is_call() && (it.disabled.is_none() || it.fallback.is_none());
+        is_page || !self.channels.get(&id).is_some_and(skips)
+    }
+
+    /// The [default channels](Self::default_channels) that [accept](Self::accepts) a case.
+    pub(super) fn default_recipients(&self, case: &Case<'_>) -> impl Iterator<Item = ChannelId> {
+        let all = self.default_channels().map(|it| it.id);
+        all.filter(move |it| self.accepts(*it, case))
+    }
+
     /// Whether an ordinary channel is neither disabled nor failing.
     pub(super) fn is_working(&self, id: ChannelId) -> bool {
         let channel = self.channels.get(&id);

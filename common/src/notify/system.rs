@@ -16,6 +16,7 @@ use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, IncidentStatus};
 use crate::notify::body::Body;
+use crate::notify::matching::Case;
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose};
 use crate::notify::{audience, plan, reroute, steps};
@@ -43,7 +44,8 @@ pub fn recipients(
     {
         return selected.into_iter().collect();
     }
-    let all = routing.default_channels().map(|it| it.id);
+    let case = Case::of(incident);
+    let all = routing.default_recipients(&case);
     all.filter(|it| !routing.is_own_failure(incident, *it))
         .collect()
 }

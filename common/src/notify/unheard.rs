@@ -160,6 +160,11 @@ fn with_remedy(found: &[Watched<'_>], routing: &Routing) -> Unrouted {
             format!("all channels are limited to reports; {ADD_CHANNEL}")
         }
         Some(_) if channels.all(|channel| channel.disabled.is_some()) => ALL_DISABLED.to_owned(),
+        Some(first) if would_call(first, routing) => format!(
+            "call channels receive only critical alerts, so add another channel to a route, or \
+             assign one with {}",
+            assign_channel_command(first)
+        ),
         // The first route would turn off default routing for all other monitors.
         Some(first) if routing.routes.is_empty() => {
             format!(
@@ -171,6 +176,19 @@ fn with_remedy(found: &[Watched<'_>], routing: &Routing) -> Unrouted {
     };
     let names = found.iter().map(|monitor| monitor.name.clone()).collect();
     Unrouted { names, remedy }
+}
+
+/// Whether only its severity keeps a monitor's outages from a call channel.
+fn would_call(monitor: &Watched<'_>, routing: &Routing) -> bool {
+    let critical = Case::outage(monitor.name, monitor.labels, Severity::Critical);
+    let is_call = |id| {
+        routing
+            .channels
+            .get(&id)
+            .is_some_and(|it| it.kind.is_call())
+    };
+    let mut picked = picks(&critical, monitor.notify, routing).into_iter();
+    monitor.severity != Severity::Critical && picked.any(|(channel, _)| is_call(channel))
 }
 
 /// The shell command that assigns a channel directly.

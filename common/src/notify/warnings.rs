@@ -103,7 +103,7 @@ pub(super) fn outage_routes<'a>(
         &[],
         routing,
     );
-    routes.retain(|(_, by)| asks_for(by.events(), event::OPENED));
+    routes.retain(|(to, by)| asks_for(by.events(), event::OPENED) && routing.accepts(*to, warning));
     routes
 }
 

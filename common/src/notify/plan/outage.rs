@@ -48,7 +48,7 @@ pub fn outage_channels(
     let routed = routed.filter(|(_, by)| matches!(by, SelectionRule::Route(_)));
     let mut channels: BTreeSet<_> = own.chain(routed).map(|(channel, _)| channel).collect();
     if channels.is_empty() {
-        channels.extend(routing.default_channels().map(|it| it.id));
+        channels.extend(routing.default_recipients(monitor));
     }
     channels
 }

@@ -1,6 +1,7 @@
 //! Twilio Voice: a phone call that reads a critical alert aloud, and acknowledges it with key 1.
 //!
 //! Lower severities never call, because a route cannot select among the channels of a rotation's member.
+//! Routing does not select the channel for them. Updates and fallback copies still arrive, and are skipped here.
 //!
 //! See <https://www.twilio.com/docs/voice/api/call-resource> and
 //! <https://www.twilio.com/docs/voice/twiml/gather>.

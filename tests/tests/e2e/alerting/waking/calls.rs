@@ -96,9 +96,10 @@ fn only_unacknowledged_critical_alerts_call_and_nothing_else_delays_a_call() {
 
     let minor = Job::add(&cli, "minor", "--severity warning");
     let critical = Job::add(&cli, "R&D's", "");
+    assert!(cli.run(&["doctor"]).out.contains("minor"));
+    fails(&cli, "route test minor", 1);
     minor.fail();
     minor.succeed();
-    wait_for_results(&cli, "phone", "suppressed", 2);
     critical.fail();
     let call = provider.wait_for(2, WAIT_TIMEOUT).remove(1);
     assert_eq!(call.text("/To"), "+15557654321");
@@ -110,7 +111,7 @@ fn only_unacknowledged_critical_alerts_call_and_nothing_else_delays_a_call() {
     // A restart ends the minute between calls.
     up.stop();
     up.start_again(&Options::coordinator());
-    wait_for_results(&cli, "phone", "suppressed", 3);
+    wait_for_results(&cli, "phone", "suppressed", 1);
     critical.fail();
     let call = provider.wait_for(3, WAIT_TIMEOUT).remove(2);
     ok(&cli, "channel remove phone");

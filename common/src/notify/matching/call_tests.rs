@@ -1,0 +1,131 @@
+//! Tests that routing selects a call channel only for what it delivers.
+
+use std::collections::BTreeMap;
+
+use vigilmon_model::monitor::Severity::{self, Critical};
+use vigilmon_model::name::Name;
+
+use super::*;
+use crate::incident::TransitionKind::{Opened, Widened};
+use crate::notify::plan::{outage_channels, plan};
+use crate::notify::reroute::reroute;
+use crate::notify::row::OutboxEntry;
+use crate::notify::service::twilio_call::TWILIO_CALL;
+use crate::notify::testkit::{
+    START, add_rotation, channel_id, incident, route, routing, service_channel, step, then,
+};
+use crate::notify::unheard::{Watched, unheard};
+
+const CALL: u8 = 1;
+const PUSH: u8 = 2;
+const ROTATION: u8 = 3;
+
+/// A call channel and an ordinary one.
+fn with_call(routes: Vec<Route>) -> Routing {
+    let mut routing = routing(&[PUSH], routes);
+    routing
+        .channels
+        .insert(channel_id(CALL), service_channel(CALL, &TWILIO_CALL));
+    routing
+}
+
+fn numbers(channels: impl IntoIterator<Item = ChannelId>) -> Vec<u8> {
+    channels.into_iter().map(|it| it.as_bytes()[0]).collect()
+}
+
+fn notified(entries: Vec<OutboxEntry>) -> Vec<u8> {
+    numbers(entries.iter().map(|it| it.channel))
+}
+
+#[test]
+fn no_rule_selects_a_call_channel_for_a_lower_severity_or_a_warning() {
+    let (name, labels) = (Name::parse("blog").unwrap(), BTreeMap::new());
+    for (routes, notify, others) in [
+        (vec![], None, &[PUSH][..]),
+        (vec![], Some(CALL), &[]),
+        (vec![route(1, &[CALL])], None, &[]),
+        (vec![route(1, &[ROTATION])], None, &[]),
+        (
+            vec![then(route(1, &[PUSH]), &[(60, &[CALL])])],
+            None,
+            &[PUSH],
+        ),
+    ] {
+        let mut routing = with_call(routes);
+        add_rotation(&mut routing, ROTATION, &[CALL]);
+        let notify = Vec::from_iter(notify.map(channel_id));
+        let selected = |severity, warning| {
+            let case = Case {
+                warning,
+                ..Case::outage(&name, &labels, severity)
+            };
+            let immediate = picks(&case, &notify, &routing).into_iter().map(|it| it.0);
+            numbers(immediate.chain(steps(&case, &routing).map(|it| it.channel)))
+        };
+        assert!(selected(Critical, None).contains(&CALL));
+        assert_eq!(selected(Severity::Warning, None), others);
+        assert_eq!(selected(Critical, Some(event::DEGRADED)), others);
+    }
+}
+
+#[test]
+fn a_monitor_that_only_a_call_channel_matches_is_unrouted_unless_its_fallback_is_in_use() {
+    let (name, labels) = (Name::parse("blog").unwrap(), BTreeMap::new());
+    let blog = Watched {
+        id: vigilmon_model::id::MonitorId::from_bytes([1; 16]),
+        command: "heartbeat",
+        name: &name,
+        severity: Severity::Warning,
+        labels: &labels,
+        notify: &[],
+        paused: false,
+    };
+    let mut routing = with_call(vec![route(1, &[CALL])]);
+    let unrouted = unheard([blog], &routing);
+    assert!(
+        unrouted
+            .remedy
+            .starts_with("call channels receive only critical alerts")
+    );
+    let case = Case::outage(&name, &labels, blog.severity);
+    assert_eq!(numbers(outage_channels(&case, &[], &routing)), [PUSH]);
+
+    let call = routing.channels.get_mut(&channel_id(CALL)).unwrap();
+    (call.fallback, call.disabled) = (Some(channel_id(PUSH)), Some(String::new()));
+    assert_eq!(unheard([blog], &routing).names, []);
+}
+
+#[test]
+fn raising_the_severity_calls_once_and_does_not_repeat_the_push() {
+    for routes in [vec![], vec![route(1, &[CALL, PUSH])]] {
+        let (routing, mut incident) = (with_call(routes), incident(Scope::Global));
+        incident.severity = Severity::Warning;
+        step(&mut incident, Opened);
+        assert_eq!(
+            notified(plan(&mut incident, &[], &routing, START, &mut || 1)),
+            [PUSH]
+        );
+        incident.severity = Critical;
+        for expected in [&[CALL][..], &[]] {
+            assert_eq!(
+                notified(reroute(&mut incident, &[], &routing, START, &mut || 2)),
+                expected
+            );
+        }
+    }
+}
+
+#[test]
+fn a_regional_incident_calls_once_it_becomes_global() {
+    let scopes = vec![Scope::Global, Scope::Regional];
+    let routing = with_call(vec![Route {
+        scopes,
+        ..route(1, &[CALL])
+    }]);
+    let mut incident = incident(Scope::Regional);
+    for (kind, expected) in [(Opened, &[][..]), (Widened, &["incident.opened"])] {
+        step(&mut incident, kind);
+        let entries = plan(&mut incident, &[], &routing, START, &mut || 1);
+        assert_eq!(Vec::from_iter(entries.iter().map(|it| &it.event)), expected);
+    }
+}
