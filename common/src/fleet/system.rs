@@ -66,6 +66,14 @@ pub fn key_of(incident: &Incident) -> Option<String> {
 pub fn open(incidents: &mut IncidentLog, cause: Cause, epoch: Epoch, now: Time) -> Box<Incident> {
     let id = system_incident_id(epoch, &cause.key(), incidents.next_generation());
     let reason = Reason::new(cause.code, cause.summary.as_str());
+    // Checks and alerts continue despite these two, so they wake nobody.
+    let severity = match matches!(
+        cause.code,
+        ReasonCode::ClockOff | ReasonCode::CertificateExpiring
+    ) {
+        true => Severity::Warning,
+        false => Severity::Critical,
+    };
     let mut affected = cause.affected;
     affected.truncate(AFFECTED_MAX);
     let subject = Subject::System(SystemFacts {
@@ -74,9 +82,8 @@ pub fn open(incidents: &mut IncidentLog, cause: Cause, epoch: Epoch, now: Time) 
         affected,
         project: cause.project,
     });
-    let (scope, severity) = (Scope::System, Severity::Critical);
     let since = cause.since.min(now);
-    let incident = Incident::new(id, scope, severity, subject, reason, since, now);
+    let incident = Incident::new(id, Scope::System, severity, subject, reason, since, now);
     incidents.begin(incident, None, now)
 }
 

@@ -4,13 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_model::id::ChannelId;
+use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::Name;
 use vigilmon_model::time::Time;
 
 use crate::fleet::coverage::abbreviated;
 use crate::heartbeat::Heartbeat;
 use crate::notify::channel::{Channel, ChannelKind, Route, event};
-use crate::notify::matching::{Case, asks_for, picks};
+use crate::notify::matching::{Case, SelectionRule, asks_for, picks};
 use crate::notify::routing::Routing;
 use crate::notify::unheard::Watched;
 use crate::rotation::Overrides;
@@ -116,19 +117,19 @@ impl Gaps {
     }
 }
 
-/// Whether several default channels receive all system incidents, although a `notify` list or a
+/// Whether several default channels receive system incidents of any severity, although a `notify` list or a
 /// route's monitor or label matcher divides the alerts among them.
 pub fn shares_system_incidents<'a>(
     notify_lists: impl Iterator<Item = &'a [ChannelId]>,
     routing: &Routing,
 ) -> bool {
-    // Such a route matches no system incident, even if it lists the event.
     let selects_monitors = |route: &Route| !route.monitors.is_empty() || !route.labels.is_empty();
-    let is_system_route = |route: &Route| {
-        !selects_monitors(route) && route.events.iter().any(|it| it == event::SYSTEM)
+    let is_routed = |severity| {
+        let mut picks = picks(&Case::system(severity), &[], routing).into_iter();
+        picks.any(|(_, rule)| matches!(rule, SelectionRule::Route(_)))
     };
     let defaults: Vec<ChannelId> = routing.default_channels().map(|it| it.id).collect();
-    if defaults.len() < 2 || routing.routes.values().any(is_system_route) {
+    if defaults.len() < 2 || (is_routed(Severity::Critical) && is_routed(Severity::Warning)) {
         return false;
     }
     let route_divides = |route: &Route| {

@@ -67,6 +67,16 @@ impl<'a> Case<'a> {
         }
     }
 
+    /// A system incident.
+    pub(super) const fn system(severity: Severity) -> Self {
+        Self {
+            severity,
+            scope: Scope::System,
+            about: About::System,
+            warning: None,
+        }
+    }
+
     /// The current attributes of an incident.
     #[must_use]
     pub const fn of(incident: &'a Incident) -> Self {

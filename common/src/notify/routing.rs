@@ -7,10 +7,10 @@ use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::ReasonCode;
 
-use crate::incident::{Incident, Scope, Subject};
+use crate::incident::{Incident, Subject};
 use crate::notify::body::Body;
 use crate::notify::channel::{Channel, Route};
-use crate::notify::matching::{About, Case, picks};
+use crate::notify::matching::{Case, picks};
 use crate::notify::on_call::OnCall;
 use crate::silence::Silence;
 
@@ -83,15 +83,7 @@ impl Routing {
     #[doc(hidden)]
     #[must_use]
     pub fn omits_system_incidents(&self) -> bool {
-        let has_recipient = |severity| {
-            let case = Case {
-                severity,
-                scope: Scope::System,
-                about: About::System,
-                warning: None,
-            };
-            !picks(&case, &[], self).is_empty()
-        };
+        let has_recipient = |severity| !picks(&Case::system(severity), &[], self).is_empty();
         !self.channels.is_empty() && !Severity::ALL.into_iter().any(has_recipient)
     }
 
@@ -184,11 +176,7 @@ mod tests {
     fn a_report_only_channel_is_selected_only_by_name() {
         let (name, labels) = (Name::parse("api").unwrap(), BTreeMap::new());
         let outage = Case::outage(&name, &labels, Severity::Critical);
-        let system = Case {
-            scope: Scope::System,
-            about: About::System,
-            ..outage
-        };
+        let system = Case::system(Severity::Critical);
         let (ops, customer) = (channel_id(1), channel_id(2));
         let mut routing = routing(&[1, 2], Vec::new());
         routing.report_only.insert(customer);

@@ -4,8 +4,11 @@ use std::collections::BTreeMap;
 
 use vigilmon_model::monitor::Severity::{self, Critical};
 use vigilmon_model::name::Name;
+use vigilmon_model::outcome::ReasonCode;
 
 use super::*;
+use crate::fleet::system::{Cause, open};
+use crate::incident::IncidentLog;
 use crate::incident::TransitionKind::{Opened, Widened};
 use crate::notify::plan::{outage_channels, plan};
 use crate::notify::reroute::reroute;
@@ -15,6 +18,7 @@ use crate::notify::testkit::{
     START, add_rotation, channel_id, incident, route, routing, service_channel, step, then,
 };
 use crate::notify::unheard::{Watched, unheard};
+use crate::notify::{gaps, system};
 
 const CALL: u8 = 1;
 const PUSH: u8 = 2;
@@ -127,5 +131,44 @@ fn a_regional_incident_calls_once_it_becomes_global() {
         step(&mut incident, kind);
         let entries = plan(&mut incident, &[], &routing, START, &mut || 1);
         assert_eq!(Vec::from_iter(entries.iter().map(|it| &it.event)), expected);
+    }
+}
+
+#[test]
+fn a_wrong_clock_and_an_expiring_certificate_reach_a_channel_but_do_not_call() {
+    use ReasonCode::{CertificateExpiring, ChannelFailing, ClockOff, TlsExpired};
+    let system_route = |to, severity: &[Severity]| Route {
+        events: vec![event::SYSTEM.to_owned()],
+        severity: severity.to_vec(),
+        ..route(1, to)
+    };
+    for (route, is_complete) in [
+        (system_route(&[CALL, PUSH], &[]), true),
+        (system_route(&[CALL], &[]), false),
+        (system_route(&[CALL, PUSH], &[Critical]), false),
+    ] {
+        let routing = with_call(vec![route]);
+        let recipients = |code| {
+            let cause = Cause {
+                code,
+                about: "subject".to_owned(),
+                summary: String::new(),
+                affected: Vec::new(),
+                since: START,
+                project: Default::default(),
+            };
+            let incident = open(&mut IncidentLog::default(), cause, routing.epoch, START);
+            numbers(system::recipients(&incident, None, &routing))
+        };
+        assert_eq!([ClockOff, CertificateExpiring].map(recipients), [[PUSH]; 2]);
+        assert!(
+            [ChannelFailing, TlsExpired]
+                .map(recipients)
+                .iter()
+                .all(|it| it.contains(&CALL))
+        );
+        let notify = [channel_id(PUSH)];
+        let is_shared = gaps::shares_system_incidents([&notify[..]].into_iter(), &routing);
+        assert_eq!(is_shared, !is_complete);
     }
 }

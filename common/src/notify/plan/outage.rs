@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
-use crate::incident::Scope;
 use crate::notify::channel::event;
-use crate::notify::matching::{About, Case, SelectionRule, asks_for, picks, silenced};
+use crate::notify::matching::{Case, SelectionRule, asks_for, picks, silenced};
 use crate::notify::routing::Routing;
 
 /// Returns the channels to notify when a monitor is down below its quorum, or `None` while all of
@@ -37,11 +36,7 @@ pub fn outage_channels(
     notify: &[ChannelId],
     routing: &Routing,
 ) -> BTreeSet<ChannelId> {
-    let system = Case {
-        scope: Scope::System,
-        about: About::System,
-        ..*monitor
-    };
+    let system = Case::system(monitor.severity);
     let own = picks(monitor, notify, routing).into_iter();
     let own = own.filter(|(_, by)| asks_for(by.events(), event::OPENED));
     let routed = picks(&system, &[], routing).into_iter();
@@ -58,7 +53,7 @@ mod tests {
     use super::*;
     use crate::fleet::system;
     use crate::fleet::unjudged::outages;
-    use crate::incident::{IncidentLog, NotifiedChannel};
+    use crate::incident::{IncidentLog, NotifiedChannel, Scope};
     use crate::notify::channel::Route;
     use crate::notify::plan::plan;
     use crate::notify::testkit::{START, channel_id, incident, route, routing};
