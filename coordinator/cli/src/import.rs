@@ -25,6 +25,7 @@ mod references;
 mod report;
 mod server_name;
 mod statuses;
+mod template;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]

@@ -235,6 +235,9 @@ impl<'a> Alerts<'a> {
             for channel in channels {
                 self.route(&alert, check, channel, import);
             }
+            if alert.name == "custom" && !settings.get("body").is_null() {
+                import.note(super::custom::NOTE);
+            }
             let description = raw(alert.value("description"));
             descriptions.extend(description.filter(|it| !descriptions.contains(it)));
             if alert.value("send-on-resolved").boolean() != Some(true) {

@@ -2,21 +2,25 @@
 
 use super::providers::Settings;
 use super::{plain, text};
+use crate::import::template::NO_MINOR_UPDATE;
 use crate::import::{Object, Text, json};
 
 const STATE: &str = "[ALERT_TRIGGERED_OR_RESOLVED]";
 /// The other placeholders, and the template expressions that replace them.
 const PLACEHOLDERS: [(&str, &str); 6] = [
-    ("[ENDPOINT_NAME]", r#"(data.monitor.name or "")"#),
+    ("[ENDPOINT_NAME]", r#"(data.monitor.name or "Vigilmon")"#),
     ("[ENDPOINT_GROUP]", r#"(data.monitor.labels.group or "")"#),
     ("[ENDPOINT_URL]", r#"(data.monitor.target or "")"#),
-    ("[ALERT_DESCRIPTION]", r#"(data.monitor.description or "")"#),
+    (
+        "[ALERT_DESCRIPTION]",
+        r#"((data.monitor.description or "") if data.monitor else title)"#,
+    ),
     ("[RESULT_ERRORS]", r#"(data.reason.text or "")"#),
     ("[RESULT_CONDITIONS]", r#"(data.reason.text or "")"#),
 ];
-/// Gatus has no other events, and they would look like new alerts.
-const GUARD: &str =
-    r#"{% if type in ["incident.opened", "incident.reminder", "incident.resolved", "test"] %}"#;
+/// A receiver may act on each `TRIGGERED`, so its owner must know what else it gets.
+pub(super) const NOTE: &str = "the custom provider also receives system incidents, with the endpoint name \
+    `Vigilmon` and their title as the description; it receives no warnings or reports";
 
 /// Sets the headers and the template, and returns how requests differ.
 pub(super) fn apply(settings: &Settings, channel: &mut Object) -> Result<Vec<String>, String> {
@@ -61,7 +65,9 @@ pub(super) fn apply(settings: &Settings, channel: &mut Object) -> Result<Vec<Str
         }
         text_template(&body, &placeholders, "e")
     };
-    let template = format!("{GUARD}{template}{{% endif %}}");
+    // Warnings and reports have no reliable resolution.
+    let guard = format!(r#"type == "test" or (data.incident and {NO_MINOR_UPDATE})"#);
+    let template = format!("{{% if {guard} %}}{template}{{% endif %}}");
     channel
         .options
         .set("template", Text::with_variables(&template));
@@ -77,7 +83,7 @@ fn state_expression(settings: &Settings) -> String {
         json::string(&Text::with_variables(word)).encoded()
     };
     let (resolved, triggered) = (word("RESOLVED"), word("TRIGGERED"));
-    format!(r#"({resolved} if type == "incident.resolved" else {triggered})"#)
+    format!(r#"({resolved} if type in ["incident.resolved", "system.resolved"] else {triggered})"#)
 }
 
 /// Splits at the first placeholder: the text before it, its expression, and the rest.

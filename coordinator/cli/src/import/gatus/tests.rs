@@ -384,6 +384,46 @@ endpoints: [{name: a, url: 'tcp://h:1', conditions: ['[CONNECTED] == true']}]
 }
 
 #[test]
+fn the_custom_provider_receives_every_page_and_its_resolution() {
+    let finished = import(
+        r#"
+alerting:
+  custom:
+    url: https://c.test
+    method: POST
+    body: '{"text": "[ALERT_TRIGGERED_OR_RESOLVED] [ENDPOINT_NAME] [ALERT_DESCRIPTION]"}'
+endpoints: [{name: web, url: 'tcp://h:1', conditions: ['[CONNECTED] == true'], alerts: [{type: custom}]}]
+"#,
+    );
+    assert!(
+        finished
+            .notes
+            .concat()
+            .contains("also receives system incidents")
+    );
+    let text = |event: &str| {
+        let sent = testing::render(finished.object("channels", "custom"), event)?;
+        let sent: Value = serde_json::from_str(&sent).unwrap();
+        sent["text"].as_str().map(str::to_owned)
+    };
+    for event in testing::PAGES {
+        let sent = text(event).unwrap_or_default();
+        match event.starts_with("system.") {
+            true => assert!(
+                sent.starts_with("TRIGGERED Vigilmon ") && sent.ends_with("home has no agent"),
+                "{event}: {sent}"
+            ),
+            false => assert_eq!(sent, "TRIGGERED web ", "{event}"),
+        }
+    }
+    for event in ["incident.resolved resolved", "system.resolved resolved"] {
+        assert!(text(event).unwrap().starts_with("RESOLVED "), "{event}");
+    }
+    assert_eq!(testing::MINOR_UPDATES.map(text), [const { None }; 4]);
+    assert_eq!(text("monitor.degraded opened"), None);
+}
+
+#[test]
 fn heartbeats_windows_and_the_page_are_imported() {
     let yaml = "
 ui: {title: Shop}

@@ -1,8 +1,5 @@
 use serde_json::{Value, json};
-use vigilmon_common::notify::body::Body;
-use vigilmon_common::notify::message::Message;
 use vigilmon_common::notify::service::FORM;
-use vigilmon_common::notify::template;
 
 use super::Tables;
 use crate::import::testing::{self, Finished};
@@ -205,31 +202,20 @@ fn a_variable_replaces_an_unusable_url_or_token_and_the_routing_is_kept() {
 }
 
 #[test]
-fn a_webhook_is_called_for_a_relapse_or_widening_but_for_no_other_update() {
+fn a_webhook_is_called_for_every_page_but_for_no_other_update() {
     let finished = imported(&json!({"type": "webhook", "webhookURL": URL}));
-    let webhook = &finished.object("channels", "ops")["webhook"];
-    for (kind, failing, is_sent) in [
-        ("flapping", &["home"][..], true),
-        ("widened", &["home"], true),
-        ("flapping", &[], false),
-        ("narrowed", &[], false),
-        ("acknowledged", &["home"], false),
-    ] {
-        let at = "2026-03-01T10:02:03Z";
-        let event = json!({"type": "incident.updated", "timestamp": at, "data": {
-            "incident": {"id": "1", "scope": "global", "severity": "critical", "status": "open",
-                "started_at": at, "decided_at": at, "url": URL},
-            "transition": {"seq": 3, "kind": kind, "at": at},
-            "monitor": {"id": "1", "name": "web", "kind": "http", "labels": {}},
-            "regions": {"failing": failing, "passing": [], "stale": [], "abstaining": [],
-                "required": 1, "assigned": 1},
-        }});
-        let body = Body::from_json(&event.to_string()).unwrap();
-        let message = Message::render(&body, &Default::default(), None);
-        let sent = template::render(webhook["template"].as_str().unwrap(), &body, &message);
-        let is_down = sent.unwrap().map(|it| it.contains("[web] [🔴 Down]"));
-        assert_eq!(is_down, is_sent.then_some(true), "{kind} {failing:?}");
+    let render = |event| testing::render(finished.object("channels", "ops"), event);
+    for event in testing::PAGES {
+        let expected = match event.starts_with("system.") {
+            true => "SYSTEM: home has no agent",
+            false => "[web] [🔴 Down]",
+        };
+        assert!(
+            render(event).is_some_and(|it| it.contains(expected)),
+            "{event}"
+        );
     }
+    assert_eq!(testing::MINOR_UPDATES.map(render), [const { None }; 4]);
 }
 
 #[test]

@@ -5,13 +5,11 @@ use vigilmon_common::notify::template;
 use vigilmon_common::problem::Problems;
 
 use super::Notification;
+use crate::import::template::NO_MINOR_UPDATE;
 use crate::import::{Object, Value};
 
-/// Defines the values that Uptime Kuma's bodies consist of. It has no event for updates, so the
-/// template reports a widening or relapse as down, and renders nothing for the others.
-const PRELUDE: &str = r#"{%- if type != "incident.updated"
-  or (data.transition.kind in ["widened", "flapping"] and title is not startingwith("FLAPPING")) -%}
-{%- set is_check = data.incident and data.monitor -%}
+/// Defines the values that Uptime Kuma's bodies consist of.
+const PRELUDE: &str = r#"{%- set is_check = data.incident and data.monitor -%}
 {%- set is_up = type == "incident.resolved" -%}
 {%- set name = data.monitor.name or "Vigilmon" -%}
 {%- set target = data.monitor.target or "" -%}
@@ -19,7 +17,6 @@ const PRELUDE: &str = r#"{%- if type != "incident.updated"
 {%- set detail = "OK" if is_up else (data.reason.text or title) -%}
 {%- set msg = ("[" ~ name ~ "] [" ~ status ~ "] " ~ detail) if is_check else title -%}
 "#;
-const EPILOGUE: &str = "\n{%- endif -%}\n";
 
 const PRESET_BODY: &str = r#"{%- set beat = {"status": 1 if is_up else 0, "time": timestamp, "msg": detail, "important": true} -%}
 {%- set kind = "push" if data.monitor.kind == "heartbeat" else data.monitor.kind -%}
@@ -78,8 +75,12 @@ pub(super) fn channel(from: &mut Notification<'_>) -> Result<Object, String> {
     Ok(channel)
 }
 
+fn complete(body: &str) -> String {
+    format!("{{%- if {NO_MINOR_UPDATE} -%}}\n{PRELUDE}{body}\n{{%- endif -%}}\n")
+}
+
 fn preset_body(output: &str, channel: &mut Object) {
-    let template = format!("{PRELUDE}{PRESET_BODY}{output}{EPILOGUE}");
+    let template = complete(&format!("{PRESET_BODY}{output}"));
     channel.options.set("template", template);
     channel.warn(
         "the template reproduces only `msg` and the main fields of `heartbeat` and `monitor`, \
@@ -94,7 +95,7 @@ fn custom_body(from: &mut Notification<'_>, content_type: Option<&str>, channel:
     let implied_type = (content_type.is_none() && !looks_like_json).then_some(FORM);
     let content_type = content_type.or(implied_type);
     let is_json = content_type.is_none_or(|name| name.to_ascii_lowercase().contains("json"));
-    let template = translate(liquid, is_json).map(|body| format!("{PRELUDE}{body}{EPILOGUE}"));
+    let template = translate(liquid, is_json).map(|body| complete(&body));
     let template = template.filter(|template| {
         let mut problems = Problems::none();
         template::check(template, content_type, &mut problems);
