@@ -12,6 +12,15 @@ pub const JSON: &str = "application/json";
 /// The content type of a form-encoded body.
 pub const FORM: &str = "application/x-www-form-urlencoded";
 
+/// The chat services without a channel type that reject a message with status 200: a part of the URL's
+/// path, and the JSON field with the error. They are Lark, DingTalk, WeCom and Slack's Web API.
+const REJECTIONS: [(&str, &str); 4] = [
+    ("/open-apis/bot/", "code"),
+    ("/robot/send", "errcode"),
+    ("/cgi-bin/webhook/send", "errcode"),
+    ("/api/chat.postMessage", "ok"),
+];
+
 /// The name and value of a request header. The value is treated as a secret.
 pub type Header = (&'static str, String);
 
@@ -103,6 +112,26 @@ impl Reply {
     pub fn api_answer(&self, error: Option<&str>, settings: &Settings) -> DeliveryOutcome {
         let failure = self.false_success(&settings.secrets());
         failure.unwrap_or_else(|| self.quoting(error, settings))
+    }
+
+    /// The outcome for a webhook channel. Any 2xx response is a delivery, except at the endpoints in
+    /// [`REJECTIONS`]. The response may contain anything, so errors do not quote it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn webhook_outcome(&self, url: &str) -> DeliveryOutcome {
+        let rejection = || {
+            let url = Url::parse(url).ok().filter(|_| self.is_success())?;
+            let (_, field) = REJECTIONS
+                .iter()
+                .find(|(path, _)| url.path().contains(path))?;
+            let value = &self.json()[field];
+            let is_error = match *field {
+                "ok" => *value == false,
+                _ => value.as_i64().is_some_and(|code| code != 0),
+            };
+            is_error.then(|| self.undelivered(&format!("{field} {value}"), &SentSecrets::default()))
+        };
+        rejection().unwrap_or_else(|| self.answer(""))
     }
 
     /// The failures that any service can return with a 2xx status: a sign-in page or web client at its

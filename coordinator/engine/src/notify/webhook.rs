@@ -24,8 +24,7 @@ pub(super) async fn send(
         Ok(signed) => headers.extend(signed),
         Err(failure) => return Attempted::failed(failure),
     }
-    // A webhook's response may contain anything, so errors do not quote it.
-    let outcome = |reply: &Reply| reply.answer("");
+    let outcome = |reply: &Reply| reply.webhook_outcome(url);
     poster
         .post(url, headers, body.to_owned(), now, outcome)
         .await

@@ -4,7 +4,7 @@ use standardwebhooks::Webhook;
 use vigilmon_common::address::AddressPolicy;
 
 use super::*;
-use crate::notify::testkit::{Receiver, SECRET, now};
+use crate::notify::testkit::{Planned, Receiver, SECRET, now};
 
 /// Vector of the Standard Webhooks specification.
 #[test]
@@ -46,6 +46,70 @@ async fn the_receiver_can_verify_the_signature() {
     assert!(webhook.verify(b"{\"a\":2}", &got.headers).is_err());
     let other = Webhook::new("whsec_C2FVsBQIhrscChlQIMV+b5sSYspob7oD").unwrap();
     assert!(other.verify(&got.body, &got.headers).is_err());
+}
+
+#[tokio::test]
+async fn only_the_known_chat_services_can_reject_with_status_200() {
+    let receiver = Receiver::start().await;
+    vigilmon_runtime::tls::install_provider();
+    let poster = Poster::new(Arc::new(AddressPolicy::local())).unwrap();
+    let detail = async |path: &str, response: &str| {
+        receiver.plan([Planned {
+            body: response.into(),
+            ..Planned::status(200)
+        }]);
+        let url = receiver.url().replace("/hook?key=hidden", path);
+        let attempted = send(
+            &poster,
+            &url,
+            SECRET,
+            "msg_1",
+            "{}",
+            HeaderMap::new(),
+            now(),
+        );
+        attempted.await.detail
+    };
+    for (path, accepted, rejected, error) in [
+        (
+            "/open-apis/bot/v2/hook/a",
+            r#"{"code": 0}"#,
+            r#"{"code": 19002, "msg": "params error"}"#,
+            "code 19002",
+        ),
+        (
+            "/robot/send?access_token=a",
+            r#"{"errcode": 0}"#,
+            r#"{"errcode": 310000, "errmsg": "keywords"}"#,
+            "errcode 310000",
+        ),
+        (
+            "/proxy/cgi-bin/webhook/send?key=a",
+            r#"{"errcode": "1"}"#,
+            r#"{"errcode": -1}"#,
+            "errcode -1",
+        ),
+        (
+            "/api/chat.postMessage",
+            r#"{"ok": true}"#,
+            r#"{"ok": false, "error": "not_in_channel"}"#,
+            "ok false",
+        ),
+    ] {
+        assert_eq!(
+            detail(path, rejected).await,
+            format!("HTTP 200, but not delivered: {error}")
+        );
+        let in_query = format!("/hook?next={path}");
+        for (path, response) in [
+            (path, accepted),
+            (path, "<html>"),
+            (path, ""),
+            (&in_query, rejected),
+        ] {
+            assert_eq!(detail(path, response).await, "200 OK", "{path} {response}");
+        }
+    }
 }
 
 #[tokio::test]

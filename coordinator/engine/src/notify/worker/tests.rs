@@ -260,6 +260,26 @@ async fn a_hanging_channel_delays_only_its_own_notifications() {
 }
 
 #[tokio::test]
+async fn a_rejection_with_status_200_notifies_the_fallback_immediately() {
+    let receiver = Receiver::start().await;
+    receiver.plan([Planned {
+        body: r#"{"errcode": 310000}"#.into(),
+        ..Planned::status(200)
+    }]);
+    let channels = vec![
+        testkit::webhook_channel(1, &receiver.url().replace("/hook", "/robot/send")),
+        testkit::channel(2, ChannelKind::Inbox),
+    ];
+    let bench = Fixture::start(channels, Vec::new()).await;
+    let entry = OutboxEntry {
+        fallback: Some(channel_id(2)),
+        ..test_entry(1, 1)
+    };
+    bench.add(vec![entry]).await;
+    wait_for("the fallback notification", || bench.inbox.messages().pop()).await;
+}
+
+#[tokio::test]
 async fn a_gone_endpoint_disables_its_channel_and_notifies_the_fallback() {
     let receiver = Receiver::start().await;
     receiver.plan([Planned::status(410)]);
