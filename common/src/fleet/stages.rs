@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use vigilmon_model::certificate::Validity;
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
@@ -38,19 +39,18 @@ pub fn of_disk(min: MinFree, bytes: Capacity, inodes: Capacity) -> [Stage; 2] {
 
 /// The early and the urgent stage of the certificate chain that a listener serves, if any.
 #[must_use]
-pub fn of_certificate(listener: &str, not_after: Option<Time>, now: Time) -> [Stage; 2] {
+pub fn of_certificate(listener: &str, period: Option<Validity>, now: Time) -> [Stage; 2] {
+    let warning = period
+        .map_or(Duration::ZERO, Validity::longest_warning)
+        .min(CERTIFICATE_WARNING);
     [
-        (
-            ReasonCode::CertificateExpiring,
-            CERTIFICATE_WARNING,
-            "expires",
-        ),
+        (ReasonCode::CertificateExpiring, warning, "expires"),
         (ReasonCode::TlsExpired, Duration::ZERO, "expired"),
     ]
     .map(|(code, margin, verb)| Stage {
         code,
         about: format!("{listener} certificate"),
-        level: match not_after {
+        level: match period.map(|it| it.not_after) {
             Some(at) if at <= now + margin => Level::Low(format!(
                 "the coordinator's {listener} certificate chain {verb} on {}; renew it, and reload \
                  the coordinator with SIGHUP",
@@ -135,11 +135,31 @@ mod tests {
             (90, 90, "+tls_expired"),
             (91, 180, "-certificate_expiring -tls_expired"),
         ] {
-            let stages = of_certificate("gRPC", Some(day(not_after)), day(now));
+            let period = Validity {
+                not_after: day(not_after),
+                not_before: day(not_after - 90),
+            };
+            let stages = of_certificate("gRPC", Some(period), day(now));
             assert_eq!(
                 changes(&mut reported, stages, |it| it.code.as_str()),
                 expected
             );
+        }
+    }
+
+    #[test]
+    fn a_short_lived_certificate_alerts_with_a_quarter_of_its_lifetime_left() {
+        for (lifetime, left) in [(160, 40), (45 * 24, 270), (56 * 24, 14 * 24)] {
+            let period = Validity {
+                not_after: Time::EPOCH + Duration::from_hours(lifetime),
+                not_before: Time::EPOCH,
+            };
+            let due = period.not_after - Duration::from_hours(left);
+            let is_open = [due.moved(-1), due].map(|now| {
+                let [early, _] = of_certificate("HTTP", Some(period), now);
+                matches!(early.level, Level::Low(_))
+            });
+            assert_eq!(is_open, [false, true], "{lifetime}");
         }
     }
 }

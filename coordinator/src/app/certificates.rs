@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use tokio::sync::watch;
+use vigilmon_common::certificate::Validity;
 use vigilmon_common::fleet::stages::{self, Reported};
-use vigilmon_common::time::Time;
 use vigilmon_engine::engine::Handle;
 use vigilmon_store::tls::Certificate;
 
@@ -13,15 +13,17 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// When the chain that a listener serves expires. A renewed file counts only once it is loaded.
 #[derive(Clone)]
-pub(super) struct Expiry(watch::Sender<Option<Time>>);
+pub(super) struct Expiry(watch::Sender<Option<Validity>>);
 
 impl Expiry {
     pub(super) fn of(served: Option<&Certificate>) -> Self {
-        Self(watch::Sender::new(served.and_then(Certificate::not_after)))
+        Self(watch::Sender::new(
+            served.and_then(Certificate::warning_period),
+        ))
     }
 
     pub(super) fn set(&self, served: Option<&Certificate>) {
-        let new = served.and_then(Certificate::not_after);
+        let new = served.and_then(Certificate::warning_period);
         self.0
             .send_if_modified(|it| std::mem::replace(it, new) != new);
     }

@@ -38,6 +38,15 @@ pub struct Validity {
     pub not_before: Time,
 }
 
+impl Validity {
+    /// The cap on default thresholds, which a timely renewal does not reach.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn longest_warning(self) -> Duration {
+        self.not_after.since(self.not_before) / 4
+    }
+}
+
 /// The certificate that expires first among those that a check relied on, or the registration
 /// that a domain check found.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -306,10 +315,9 @@ impl ExpiryWarnings {
     }
 
     fn thresholds(&self, certificate: Validity) -> impl Iterator<Item = Duration> + '_ {
-        let quarter = certificate.not_after.since(certificate.not_before) / 4;
         let (configured, cap) = match &self.0 {
             Some(configured) => (configured.as_slice(), Duration::MAX),
-            None => (&WARN_DEFAULT[..], quarter),
+            None => (&WARN_DEFAULT[..], certificate.longest_warning()),
         };
         // An insecure check stays up after expiry, and warns only if thresholds are configured.
         let end = (self.0.is_some() && !configured.is_empty()).then_some(Duration::ZERO);

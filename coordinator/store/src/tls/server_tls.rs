@@ -15,6 +15,7 @@ use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::version::{TLS12, TLS13};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use vigilmon_common::certificate::{Expiry, Validity};
 use vigilmon_common::join_token::SERVER_NAME;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::tls::{self, InvalidPem};
@@ -115,14 +116,24 @@ impl Certificate {
         Arc::clone(&self.0)
     }
 
-    /// The expiry of the certificate or its issuer. Clients may ignore the rest of the chain.
+    /// The [warning period](Expiry::warning_period) of the certificate, or of its issuer if that expires
+    /// first. Clients may ignore the rest of the chain.
     #[doc(hidden)]
-    pub fn not_after(&self) -> Option<Time> {
-        let expiries = self.0.cert.iter().take(2).filter_map(|der| {
-            let (_, parsed) = x509_parser::parse_x509_certificate(der).ok()?;
-            Some(Time::from_secs(parsed.validity().not_after.timestamp()))
-        });
-        expiries.min()
+    pub fn warning_period(&self) -> Option<Validity> {
+        let expiries = self
+            .0
+            .cert
+            .iter()
+            .zip([false, true])
+            .filter_map(|(der, is_ca)| {
+                let (_, parsed) = x509_parser::parse_x509_certificate(der).ok()?;
+                let validity = Validity {
+                    not_after: Time::from_secs(parsed.validity().not_after.timestamp()),
+                    not_before: Time::from_secs(parsed.validity().not_before.timestamp()),
+                };
+                Some(Expiry::new(validity, "", is_ca))
+            });
+        Some(expiries.reduce(Expiry::earliest)?.warning_period())
     }
 
     pub(super) fn is_for(&self, name: &str) -> bool {

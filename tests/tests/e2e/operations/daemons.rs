@@ -274,15 +274,18 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
 #[test]
 fn expiring_certificates_of_both_ports_are_reported_until_they_are_reloaded() {
     let (folder, authority) = (folder(), Authority::new());
-    let issue = |days_left: i64| {
+    let issue = |days_left: i64, lifetime: i64| {
         // The file system provides the current time.
         let now = folder.path().metadata().unwrap().mtime();
-        let not_after = Duration::from_secs((now + days_left * 86_400).unsigned_abs());
+        let in_days = |days: i64| {
+            rcgen::date_time_ymd(1970, 1, 1)
+                + Duration::from_secs((now + days * 86_400).unsigned_abs())
+        };
         authority.issue(folder.path(), |it| {
-            it.not_after = rcgen::date_time_ymd(1970, 1, 1) + not_after
+            (it.not_before, it.not_after) = (in_days(days_left - lifetime), in_days(days_left));
         });
     };
-    issue(13);
+    issue(13, 90);
     let file = folder.path().join("coordinator.toml");
     let listener = "listen = '127.0.0.1:0'\ntls_cert_file = 'cert.pem'\ntls_key_file = 'key.pem'";
     fs::write(&file, format!("[http]\n{listener}\n[grpc]\n{listener}\n")).unwrap();
@@ -309,15 +312,21 @@ fn expiring_certificates_of_both_ports_are_reported_until_they_are_reloaded() {
         "HTTPS certificate chain expires",
         "gRPC certificate chain expires",
     ]);
-    issue(-1);
+    issue(-1, 90);
     process.signal(Signal::HUP);
     wait_for(&[
         "HTTPS certificate chain expired",
         "gRPC certificate chain expired",
     ]);
-    issue(15);
-    process.signal(Signal::HUP);
-    wait_for(&["0 open, none long-running"]);
+    for (days_left, lifetime, finding) in [
+        (15, 90, "0 open, none long-running"),
+        (1, 7, "gRPC certificate chain expires"),
+        (6, 7, "0 open, none long-running"),
+    ] {
+        issue(days_left, lifetime);
+        process.signal(Signal::HUP);
+        wait_for(&[finding]);
+    }
 }
 
 #[test]
