@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use serde_json::Value;
+use vigilmon_model::outcome::ReasonCode;
 
 use super::*;
 use crate::incident::{Scope, TransitionKind};
 use crate::notify::chat;
 use crate::notify::delivery::{Failure, FailureKind};
 use crate::notify::message::Fact;
-use crate::notify::testkit::{START, hostile, incident, step};
+use crate::notify::testkit::{START, hostile, incident, step, system_incident};
 
 fn settings() -> Settings {
     let mut settings = Settings::default();
@@ -55,6 +56,21 @@ fn every_service_is_declared_completely() {
         assert_eq!(url.is_required, service.address.is_empty(), "{service:?}");
         for setting in service.settings {
             assert!(!setting.label.is_empty(), "{}", setting.flag);
+        }
+    }
+}
+
+#[test]
+fn every_service_sends_an_opening_and_a_system_incident() {
+    let lost = system_incident(ReasonCode::RegionLost, "us-east");
+    for mut incident in [incident(Scope::Global), lost] {
+        step(&mut incident, TransitionKind::Opened);
+        let opening = testkit::outgoing(Body::of_transition(&incident, "").unwrap());
+        for service in SERVICES {
+            assert!(
+                !(service.requests)(&settings(), &opening).is_empty(),
+                "{service:?}"
+            );
         }
     }
 }
