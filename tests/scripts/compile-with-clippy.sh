@@ -3,7 +3,7 @@
 # Cargo does not notice edits of this script, so touch each crate's lib.rs after one.
 
 # The simulator needs these crates optimized, and the other tests share that build. A profile would also optimize
-# their unit test executables, which takes longer than it saves.
+# their unit test executables, which takes longer than it saves. The simulator has no harness, so no `--test`.
 case " $* " in
     *' --test '*) ;;
     *)

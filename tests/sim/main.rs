@@ -40,7 +40,7 @@ const DEFAULT_SEEDS: u64 = 2500;
 /// `--sample` runs every seventh default seed. A shorter range would omit whole scenarios, which depend
 /// on a seed's size and last three digits. Seven is coprime to ten, so every last digit occurs.
 const SAMPLE_STEP: u64 = 7;
-/// `--sample` also runs the worlds with missing votes, which differ from one seed to the next.
+/// `--sample` also runs one world of each scenario with missing votes.
 const ALWAYS_SAMPLED: Range<u64> = 710..720;
 /// Seeds that found a bug in the product or in an oracle.
 const REGRESSIONS: &[u64] = &[

@@ -30,7 +30,7 @@ pub(super) async fn send(
         .await
 }
 
-/// A custom header. Its value is sent as UTF-8, which the conversions from strings reject.
+/// A custom header. This uses `from_bytes`, because the conversions from strings reject non-ASCII values.
 pub(super) fn header(name: &str, value: &str) -> Result<(HeaderName, HeaderValue), Failure> {
     let value = HeaderValue::from_bytes(value.as_bytes());
     let header = name.parse().ok().zip(value.ok());
