@@ -38,6 +38,7 @@ mod memory;
 mod outage_alert;
 mod process;
 mod provision;
+mod run_marker;
 mod services;
 mod settings;
 pub(crate) mod site;
@@ -45,6 +46,7 @@ mod stalls;
 mod term;
 
 use process::Process;
+use run_marker::RunMarker;
 
 const COMPONENT_FAILED: &str = "a critical component of the coordinator failed";
 
@@ -60,6 +62,8 @@ pub struct Local {
 
 /// A running coordinator, either leader or standby.
 pub struct Coordinator {
+    /// Dropped first, because aborting `task` cancels the stop token, which indicates a failure.
+    marker: RunMarker,
     process: Arc<Process>,
     /// The single task that runs the leader or standby role.
     task: JoinSet<anyhow::Result<()>>,
@@ -123,9 +127,13 @@ impl Coordinator {
             );
             tracing::info!(%http, %grpc, %data, "coordinator started");
             let stops_servers = process.servers.stop_token().drop_guard();
-            let mut task = JoinSet::new();
+            let (marker, mut task) = (RunMarker::create(&process), JoinSet::new());
             task.spawn(run.inspect(|_| drop(stops_servers)));
-            Ok(Self { process, task })
+            Ok(Self {
+                marker,
+                process,
+                task,
+            })
         })
     }
 
@@ -200,6 +208,8 @@ impl Coordinator {
     /// # Errors
     /// A critical component had failed, or a store cannot be closed.
     pub async fn shut_down(mut self) -> anyhow::Result<()> {
+        // SIGKILL after a slow shutdown must not count as a crash.
+        drop(self.marker);
         let Process {
             readiness,
             intake,

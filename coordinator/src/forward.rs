@@ -6,7 +6,7 @@
 //! not retried, except for pings, which are delivered at least once.
 
 use std::net::IpAddr;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -75,6 +75,7 @@ pub(crate) struct Dispatcher(Arc<Inner>);
 
 struct Inner {
     role: watch::Sender<Role>,
+    has_served: AtomicBool,
     /// Known once the database was reached.
     identity: OnceLock<Identity>,
     /// Why the latest attempt to read the lease failed, if it did.
@@ -99,6 +100,7 @@ impl Dispatcher {
         let reason = "the coordinator is starting".to_owned();
         Self(Arc::new(Inner {
             role: watch::Sender::new(Role::Waiting { reason, since: now }),
+            has_served: AtomicBool::new(false),
             identity: OnceLock::new(),
             database_error: watch::Sender::new(None),
             outage: watch::Sender::new(None),
@@ -125,7 +127,14 @@ impl Dispatcher {
         matches!(role.as_deref(), Ok(Role::Standby(_)))
     }
 
+    /// Whether this coordinator has ever been the leader or a standby.
+    pub(crate) fn has_served(&self) -> bool {
+        self.0.has_served.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn set_role(&self, role: Role) {
+        let serves = !matches!(role, Role::Waiting { .. });
+        self.0.has_served.fetch_or(serves, Ordering::Relaxed);
         self.0.role.send_replace(role);
     }
 

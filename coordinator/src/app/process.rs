@@ -17,6 +17,7 @@ use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::cluster::{Identity, Member, Moment};
 use vigilmon_common::public_url::{self, BasePath};
 use vigilmon_common::storage::disk::MinFree;
+use vigilmon_common::time::Time;
 use vigilmon_engine::demo::DemoSite;
 use vigilmon_engine::demo::inbox::Inbox;
 use vigilmon_engine::engine::IntakeStatus;
@@ -38,7 +39,7 @@ use vigilmon_web::hosts::Hosts;
 
 use super::certificates::Expiry;
 use super::listeners::{Listeners, listen};
-use super::{LeaderState, Local};
+use super::{LeaderState, Local, run_marker};
 use crate::forward::{Dispatcher, Proof};
 use crate::http::{HttpServer, Readiness};
 use crate::listener::{ConnectionLimit, LimitedListener, Listener};
@@ -54,6 +55,8 @@ pub(super) struct Process {
     pub(super) local: Local,
     pub(super) clock: SharedClock,
     pub(super) data_dir: DataDir,
+    /// When this process started, if the previous one did not shut down cleanly.
+    pub(super) unclean_start: Option<Time>,
     /// Set with the embedded stores, unless automatic backups are disabled.
     pub(super) backups: OnceLock<Arc<AutoBackups>>,
     pub(super) http: SocketAddr,
@@ -89,6 +92,7 @@ impl Process {
         clock: SharedClock,
     ) -> anyhow::Result<(Self, Listeners)> {
         let data_dir = DataDir::open(&options.data)?;
+        let unclean_start = run_marker::is_left_in(data_dir.path()).then(|| clock.now());
         if extra.has_default_min_free
             && let Ok(disk) = DiskSpace::measure(data_dir.path())
         {
@@ -132,6 +136,7 @@ impl Process {
             local,
             clock,
             data_dir,
+            unclean_start,
             http,
             grpc,
             public_url,

@@ -109,7 +109,9 @@ impl ServiceBuilder {
             web_sessions: self.web_sessions.clone(),
             demo: self.demo.as_ref().map(|demo| demo.site.clone()),
         };
-        let gateway = Gateway::new(api).with_backups(process.backups.get().cloned());
+        let gateway = Gateway::new(api)
+            .with_backups(process.backups.get().cloned())
+            .with_unclean_start(process.unclean_start);
         gateway.with_settings(ServerSettings::new(
             self.engine.clone(),
             self.key.clone(),

@@ -21,3 +21,4 @@ mod settings;
 mod stalls;
 mod stored_data;
 mod unattended;
+mod unclean_shutdown;

@@ -42,6 +42,7 @@ pub struct Gateway {
     hasher: Hasher,
     settings: Option<Arc<ServerSettings>>,
     backups: Option<Arc<AutoBackups>>,
+    unclean_start: Option<Time>,
 }
 
 impl Gateway {
@@ -58,6 +59,7 @@ impl Gateway {
             hasher,
             settings: None,
             backups: None,
+            unclean_start: None,
         }
     }
 
@@ -72,6 +74,15 @@ impl Gateway {
     #[must_use]
     pub fn with_backups(self, backups: Option<Arc<AutoBackups>>) -> Self {
         Self { backups, ..self }
+    }
+
+    /// Lets `doctor` report that the process started at this time after an unclean shutdown.
+    #[must_use]
+    pub fn with_unclean_start(self, unclean_start: Option<Time>) -> Self {
+        Self {
+            unclean_start,
+            ..self
+        }
     }
 
     pub fn server_settings(&self) -> Option<&ServerSettings> {

@@ -87,6 +87,11 @@ impl Operator {
         self.backups.as_ref().is_some_and(|it| it.is_failing())
     }
 
+    /// See [`super::Gateway::with_unclean_start`].
+    pub(in crate::api) fn unclean_start(&self) -> Option<Time> {
+        self.unclean_start
+    }
+
     /// `None` if automatic backups are disabled.
     pub(in crate::api) async fn backup_status(&self) -> Option<automatic::Status> {
         let backups = self.backups.clone()?;

@@ -17,6 +17,21 @@ use crate::api::{Result, Surroundings};
 
 /// Low disk space is a failure and not a warning if less than this percentage is free.
 const CRITICAL_PERCENT: u64 = 2;
+/// How long an unclean shutdown is reported after the next start.
+const UNCLEAN_START_SHOWN: Duration = Duration::from_hours(24);
+
+pub(super) fn unclean_start(started_at: Option<Time>, now: Time) -> Option<Finding> {
+    let age = now.since(started_at?);
+    (age < UNCLEAN_START_SHOWN).then(|| {
+        let text = format!(
+            "the previous run did not shut down cleanly; this one started {} ago",
+            duration::format(Duration::from_secs(age.as_secs()))
+        );
+        let remedy = "look for a crash, an out-of-memory kill or a power loss in the system logs; this \
+            warning lasts for 24 hours or until the next restart";
+        finding("shutdown", FindingLevel::Warn, text, remedy)
+    })
+}
 
 pub(super) async fn coordinators(surroundings: &Surroundings) -> Result<Vec<Finding>> {
     let all = surroundings.coordinators().await?;
