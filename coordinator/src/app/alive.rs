@@ -14,11 +14,15 @@ use crate::options::Alive;
 
 /// The timeout of the self-check, and of the request.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The longest wait for the first request after an unclean shutdown. Otherwise, a crash loop would
+/// satisfy the switch. Other starts do not wait, or a slow upgrade could cause a false alert.
+const CRASH_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// Runs until `stop` is cancelled. The operator configures the URL, so the address policy does not
 /// apply.
 pub(super) async fn run(
     alive: Alive,
+    follows_unclean_shutdown: bool,
     proxy: ProxySettings,
     authorities: Authorities,
     engine: Handle,
@@ -34,6 +38,9 @@ pub(super) async fn run(
     }
     let client = client.build()?;
     let mut ticks = interval(alive.every);
+    if follows_unclean_shutdown {
+        ticks.reset_after(CRASH_DELAY_MAX.min(alive.every / 2));
+    }
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let report = async {
         loop {

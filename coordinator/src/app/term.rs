@@ -210,6 +210,7 @@ impl Term {
             let authorities = process.options.channel_authorities.clone();
             let run = super::alive::run(
                 alive,
+                process.unclean_start.is_some(),
                 proxy,
                 authorities,
                 engine.clone(),

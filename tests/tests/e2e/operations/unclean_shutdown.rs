@@ -1,7 +1,9 @@
 //! The warning after an unclean shutdown, and its effect on the dead man's switch.
 
 use rustix::process::Signal;
+use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
 
 use crate::fixture::WAIT_TIMEOUT;
 
@@ -27,4 +29,25 @@ fn only_the_start_after_a_kill_warns() {
             assert_eq!(doctor_warns(&up), signal == Signal::KILL, "{signal:?}");
         }
     }
+}
+
+#[test]
+fn a_crash_loop_does_not_request_the_alive_url_but_a_restart_does() {
+    let watcher = Target::start();
+    let options = Options::coordinator().args(&["--alive-url", &watcher.url()]);
+    let wait_for = |count| {
+        wait::until_true("the alive URL is requested", WAIT_TIMEOUT, || {
+            watcher.hits().len() >= count
+        })
+    };
+    let mut up = Up::start(&options);
+    wait_for(1);
+    for _ in 0..2 {
+        up.start_again(&options);
+        assert!(doctor_warns(&up));
+    }
+    up.stop();
+    assert_eq!(watcher.hits().len(), 1);
+    up.start_again(&options);
+    wait_for(2);
 }
