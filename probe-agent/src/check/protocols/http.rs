@@ -37,6 +37,8 @@ use crate::probe::{Checked, RunContext};
 
 /// Larger bodies are evaluated on the blocking thread pool, so that they do not delay other checks.
 pub(super) const INLINE_EVALUATION_MAX: usize = 64 * 1024;
+/// The same applies if the target has sent more bytes of cookies than this, which the excerpt must mask.
+const INLINE_MASKING_MAX: usize = 4 * 1024;
 
 /// Selects how much of a response body is read.
 type BodyPolicy = fn(&HttpSpec, &Hop, StatusCode, &HeaderMap) -> BodyMode;
@@ -233,7 +235,7 @@ pub(super) fn keep_cookies(
     cookies.store(&hop.url, &response.headers, SystemClock::shared().now());
     for (name, value) in cookies.pairs() {
         let [name, value] = [name, value].map(String::from_utf8_lossy);
-        secrets.add_parameter(&name, &value);
+        secrets.add_received(&name, &value);
     }
 }
 
@@ -494,7 +496,9 @@ pub(super) async fn build_result(
     trace: &Trace,
 ) -> Checked {
     let status_hint = status_hint::of(spec, hop, response, &trace.secrets);
-    let (verdict, excerpt) = if spec.reads_body() && response.body.len() > INLINE_EVALUATION_MAX {
+    let is_costly = (spec.reads_body() && response.body.len() > INLINE_EVALUATION_MAX)
+        || trace.secrets.received_bytes() > INLINE_MASKING_MAX;
+    let (verdict, excerpt) = if is_costly {
         let (spec, response, secrets) = (spec.clone(), response.clone(), trace.secrets.clone());
         let evaluation =
             tokio::task::spawn_blocking(move || evaluate(&spec, &response, took, &secrets));

@@ -86,6 +86,34 @@ async fn a_session_cookie_from_a_redirect_is_masked() {
 }
 
 #[tokio::test]
+async fn too_many_cookies_are_still_sent_and_mask_the_whole_excerpt() {
+    let (address, _) = serve_with(|request| {
+        let sent = header_of(request, "cookie").unwrap_or_default();
+        let round = sent
+            .split_once('=')
+            .map_or(0, |it| it.1[..1].parse().unwrap());
+        let cookie = |n| format!("set-cookie: c{n}={}{n}{}", round + 1, "a".repeat(4000));
+        let cookies = Vec::from_iter((0..5).map(cookie).chain(["location: /".to_owned()]));
+        match round {
+            5 => response("500 Oops", &[], format!("echo {sent}").as_bytes()),
+            _ => response(
+                "302 Found",
+                &Vec::from_iter(cookies.iter().map(String::as_str)),
+                b"",
+            ),
+        }
+    });
+    let checked = get(address).await;
+    let status = checked.outcome.reason().and_then(|it| it.status_code);
+    assert!(
+        checked.outcome.is_down() && status == Some(500),
+        "{:?}",
+        checked.outcome
+    );
+    assert_eq!(checked.observation.unwrap().body_excerpt, "…");
+}
+
+#[tokio::test]
 async fn a_keyword_is_reported_verbatim_even_if_it_matches_a_secret() {
     let token = token();
     let (address, _) = serve_response(response("200 OK", &[], b"nothing"));

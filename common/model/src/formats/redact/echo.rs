@@ -26,6 +26,10 @@ const CREDENTIAL_WORDS: &str = "apikey auth authorization code cookie key pass p
                                 pw pwd secret session sig signature token";
 /// Limits the work that a target can cause with one redirect. A signed URL has up to three.
 const REDIRECT_SECRETS_MAX: usize = 16;
+/// The limits on the number and the total bytes of the secrets that a target adds to one check. Each is
+/// searched at every offset of a text. Beyond them, every text is masked entirely.
+const RECEIVED_MAX: usize = 500;
+const RECEIVED_BYTES_MAX: usize = 64 * 1024;
 /// Upper estimate of the length of one escaped character, in bytes, including nested escapes.
 const ESCAPE_MAX: usize = 32;
 
@@ -33,6 +37,9 @@ const ESCAPE_MAX: usize = 32;
 #[derive(Clone, Default)]
 pub struct SentSecrets {
     needles: BTreeSet<Needle>,
+    /// The number of needles that came from responses.
+    received: usize,
+    received_bytes: usize,
 }
 
 #[derive(Clone, Eq, Ord, PartialEq, PartialOrd)]
@@ -95,8 +102,38 @@ impl SentSecrets {
             .filter(|(name, _)| is_credential(name))
             .take(REDIRECT_SECRETS_MAX)
         {
+            self.add_received(name, value);
+        }
+    }
+
+    /// Adds the value of a cookie or a redirect's parameter, up to a limit for the whole check.
+    #[doc(hidden)]
+    pub fn add_received(&mut self, name: &str, value: &str) {
+        let known = self.needles.len();
+        if !self.has_overflowed() {
             self.add_parameter(name, value);
         }
+        if self.needles.len() > known {
+            // A short value is searched together with its name.
+            let label = if value.len() < PARAMETER_MIN {
+                name
+            } else {
+                ""
+            };
+            self.received += 1;
+            self.received_bytes += label.len() + value.len();
+        }
+    }
+
+    /// The total size of the secrets that came from responses, with which the cost of masking grows.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn received_bytes(&self) -> usize {
+        self.received_bytes
+    }
+
+    const fn has_overflowed(&self) -> bool {
+        self.received > RECEIVED_MAX || self.received_bytes > RECEIVED_BYTES_MAX
     }
 
     /// Adds the values of those headers whose name suggests a credential.
@@ -139,7 +176,7 @@ impl SentSecrets {
         let needles = self.needles.iter().filter(is_alterable).cloned().collect();
         // A tag ends the value of `password=`, so masking it here would reveal the part after the tag.
         let passwords = passwords::in_urls(html, html.len(), false);
-        Self { needles }.mask_with(html, html.len(), false, passwords)
+        Self { needles, ..*self }.mask_with(html, html.len(), false, passwords)
     }
 
     /// The first `characters` characters of `text`, masked.
@@ -241,6 +278,9 @@ impl SentSecrets {
         is_partial: bool,
         passwords: Vec<Range<usize>>,
     ) -> String {
+        if self.has_overflowed() {
+            return "…".repeat(limit.min(1));
+        }
         let longest = self.needles.iter().map(|needle| needle.text.len()).max();
         if longest.is_none() && passwords.is_empty() {
             return text[..limit].to_owned();

@@ -76,6 +76,29 @@ fn parts_of_secret_headers_are_masked() {
 }
 
 #[test]
+fn beyond_the_limits_of_received_secrets_every_text_is_masked() {
+    for (count, bytes) in [(500, 8), (16, 4096)] {
+        let mut secrets = SentSecrets::default();
+        secrets.add(&"configured".repeat(10_000));
+        // Each response adds the whole cookie jar again.
+        for n in (0..count).chain(0..count) {
+            secrets.add_received("id", &format!("{n:0bytes$}"));
+        }
+        assert_eq!(secrets.mask("text"), "text");
+        secrets.add_redirect(&"https://a.test/?token=one-more".parse().unwrap());
+        secrets.add_received("id", "uncollected");
+        let text = "<p>uncollected</p>";
+        let masked = [
+            secrets.mask(text),
+            secrets.mask_in_markup(text),
+            secrets.excerpt(text, true),
+        ];
+        assert_eq!(masked, ["…"; 3]);
+        assert_eq!(secrets.mask(""), "");
+    }
+}
+
+#[test]
 fn overlapping_secrets_are_masked_together() {
     let secrets = sent("a=abcdef12&b=ef123456&c=xxxxxy", &[]);
     assert_eq!(excerpt(&secrets, "(abcdef123456) xxxxxxy"), "(…) x…");
