@@ -241,6 +241,13 @@ impl JsonAssertion {
         self.is_length || matches!(self.op, JsonOp::Matches | JsonOp::In | JsonOp::Missing)
     }
 
+    /// Whether evaluating it can take seconds, even on a small document.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_costly(&self) -> bool {
+        path_guard::compiles_patterns(&self.text[..self.path_end])
+    }
+
     /// The assertion as written, with single spaces around the operator.
     #[must_use]
     pub fn as_str(&self) -> &str {

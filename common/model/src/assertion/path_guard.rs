@@ -2,7 +2,8 @@
 //!
 //! The parser recurses per bracket and could overflow the stack. Some short paths select more nodes
 //! than fit in memory, or compile a regular expression per node. An accepted path needs bounded
-//! stack to parse, and time and space bounded by the body's size to evaluate.
+//! stack to parse, and selects a number of nodes that the body's size bounds. It can still be slow
+//! if a filter [compiles regular expressions](compiles_patterns).
 
 /// Longest path, in bytes.
 pub const PATH_MAX: usize = 1024;
@@ -48,6 +49,12 @@ pub(super) fn check(path: &str) -> Result<(), Refused> {
         return Err(Refused::Unpaired);
     }
     scanner.check_cost(path)
+}
+
+/// Whether a filter may call `match` or `search`, which compile their expression for each node.
+pub(super) fn compiles_patterns(path: &str) -> bool {
+    let mut callees = path.match_indices('(').map(|(at, _)| path[..at].trim_end());
+    callees.any(|it| it.ends_with("match") || it.ends_with("search"))
 }
 
 fn skip_string(bytes: &mut impl Iterator<Item = u8>, quote: u8) -> Result<(), Refused> {

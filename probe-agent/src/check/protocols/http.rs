@@ -497,6 +497,7 @@ pub(super) async fn build_result(
 ) -> Checked {
     let status_hint = status_hint::of(spec, hop, response, &trace.secrets);
     let is_costly = (spec.reads_body() && response.body.len() > INLINE_EVALUATION_MAX)
+        || spec.json.iter().any(|it| it.is_costly())
         || trace.secrets.received_bytes() > INLINE_MASKING_MAX;
     let (verdict, excerpt) = if is_costly {
         let (spec, response, secrets) = (spec.clone(), response.clone(), trace.secrets.clone());

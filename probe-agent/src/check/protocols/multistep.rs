@@ -272,13 +272,14 @@ impl<'a> Run<'a> {
             let known = self.variables.sensitive();
             let (step, response, url) = (step.clone(), response.clone(), hop.url.clone());
             let (cookies, mut variables) = (self.cookies.clone(), self.variables.clone());
-            let is_large = response.body.len() > http::INLINE_EVALUATION_MAX;
+            let is_costly =
+                response.body.len() > http::INLINE_EVALUATION_MAX || step.has_costly_capture();
             let evaluate = move || {
                 let cookie = |name: &str| cookies.value(name, &url);
                 let error = evaluate_captures(&step, &response, &cookie, &mut variables);
                 (variables, error)
             };
-            (self.variables, error) = match is_large {
+            (self.variables, error) = match is_costly {
                 // The runner reports a panic as an internal error.
                 true => tokio::task::spawn_blocking(evaluate)
                     .await

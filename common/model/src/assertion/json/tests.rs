@@ -12,6 +12,22 @@ fn holds(text: &str, document: &Value) -> bool {
 }
 
 #[test]
+fn only_a_filter_with_a_regular_expression_is_costly() {
+    for (text, is_costly) in [
+        (r#"$[?match(@.name, "db-\\w+")].status == "up""#, true),
+        (r#"$[?@.a == 1 && !search(@.a, @.p)] exists"#, true),
+        (r#"$.checks[?(@.name=="db")] exists"#, false),
+        (r#"$.search.match matches "match(a)""#, false),
+    ] {
+        assert_eq!(
+            JsonAssertion::parse(text).unwrap().is_costly(),
+            is_costly,
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn at_least_one_node_must_be_selected_and_all_must_pass() {
     let document = json!({"checks": [{"up": true}, {"up": false}], "none": []});
     assert_eq!(

@@ -74,6 +74,14 @@ impl Step {
         self.captures.iter().any(Capture::reads_body)
     }
 
+    /// Whether a capture has a [costly](JsonAssertion::is_costly) path.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_costly_capture(&self) -> bool {
+        let mut captures = self.captures.iter();
+        captures.any(|it| matches!(&it.source, Source::Json(path) if path.is_costly()))
+    }
+
     /// Evaluates all captures, and stores those that succeed. `cookie` looks up a name in the jar.
     ///
     /// # Errors
