@@ -6,6 +6,7 @@ use std::time::Duration;
 use vigilmon_model::duration;
 use vigilmon_model::id::{ChannelId, ProjectId, RouteId};
 use vigilmon_model::monitor::Severity;
+use vigilmon_model::monitor::draft::common::check_label_selector;
 use vigilmon_model::name::{Name, composed_values};
 use vigilmon_model::problem::{InvalidWord, Problems};
 use vigilmon_model::time::Time;
@@ -72,6 +73,7 @@ impl RouteDraft {
             );
         }
         let severity = parse_each::<Severity>("severity", &self.severity, &mut problems);
+        check_label_selector(&self.labels, &mut problems);
         let remind = self.remind.filter(|after| !after.is_zero());
         if let Some(after) = remind
             && !(steps::AFTER_MIN..=reminders::APART_MAX).contains(&after)

@@ -189,3 +189,39 @@ fn an_ended_silence_keeps_its_past_windows() {
             .has_begun(ended)
     );
 }
+
+#[test]
+fn the_labels_of_silences_and_routes_have_the_limits_of_monitor_labels() {
+    let label = |key: usize, value: usize| BTreeMap::from([("k".repeat(key), "é".repeat(value))]);
+    let many = |count| {
+        (0..count)
+            .map(|n| (format!("k{n}"), String::new()))
+            .collect()
+    };
+    for (labels, limit) in [
+        (label(63, 200), None),
+        (many(32), None),
+        (label(64, 1), Some("at most 63")),
+        (label(1, 201), Some("at most 200")),
+        (many(33), Some("at most 32")),
+    ] {
+        let route = crate::notify::route::RouteDraft {
+            labels: labels.clone(),
+            ..Default::default()
+        };
+        let silence = SilenceDraft {
+            labels,
+            ..SilenceDraft::default()
+        };
+        let id = SilenceId::from_bytes([7; 16]);
+        // Both drafts lack other fields.
+        for problems in [
+            route.check(&NoNames).unwrap_err(),
+            silence.check(&NoNames, id, "admin", time(NOW)).unwrap_err(),
+        ] {
+            let found = problems.as_slice().iter().find(|it| it.field == "labels");
+            let has_limit = found.map(|it| it.remedy.contains(limit.unwrap_or_default()));
+            assert_eq!(has_limit, limit.map(|_| true), "{problems}");
+        }
+    }
+}

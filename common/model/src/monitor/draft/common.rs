@@ -51,10 +51,7 @@ pub fn labels(
     problems: &mut Problems,
 ) -> BTreeMap<String, String> {
     let labels = input.cloned().unwrap_or_default();
-    if labels.len() > LABELS_MAX {
-        let message = format!("too many labels ({})", labels.len());
-        problems.add("labels", message, format!("specify at most {LABELS_MAX}"));
-    }
+    check_label_count(&labels, problems);
     let key_char = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);
     for (key, value) in &labels {
         if !(1..=LABEL_KEY_MAX).contains(&key.len()) || !key.chars().all(key_char) {
@@ -72,6 +69,37 @@ pub fn labels(
         }
     }
     normalized_labels(labels)
+}
+
+/// Validates only the size of the labels that a route or silence requires. Nothing larger can match.
+#[doc(hidden)]
+pub fn check_label_selector(labels: &BTreeMap<String, String>, problems: &mut Problems) {
+    check_label_count(labels, problems);
+    for (key, value) in labels.iter().take(LABELS_MAX) {
+        if key.len() > LABEL_KEY_MAX {
+            let message = format!("the label key `{}` is too long", excerpt(key));
+            problems.add(
+                "labels",
+                message,
+                format!("use at most {LABEL_KEY_MAX} characters"),
+            );
+        }
+        if value.chars().nth(LABEL_VALUE_MAX).is_some() {
+            let message = format!("the value of the label `{}` is too long", excerpt(key));
+            problems.add(
+                "labels",
+                message,
+                format!("use at most {LABEL_VALUE_MAX} characters"),
+            );
+        }
+    }
+}
+
+fn check_label_count(labels: &BTreeMap<String, String>, problems: &mut Problems) {
+    if labels.len() > LABELS_MAX {
+        let message = format!("too many labels ({})", labels.len());
+        problems.add("labels", message, format!("specify at most {LABELS_MAX}"));
+    }
 }
 
 pub fn normalized_labels(labels: BTreeMap<String, String>) -> BTreeMap<String, String> {

@@ -7,7 +7,7 @@ use crate::redact;
 use crate::text::{Lookalike, is_pasted};
 
 /// Maximum length of a URL, in bytes.
-const URL_MAX: usize = 4096;
+pub(super) const URL_MAX: usize = 4096;
 
 /// The two schemes that a setting accepts.
 pub(super) struct Schemes {

@@ -281,6 +281,13 @@ impl StepDraft {
             scope.base.join(&text.ok()?).ok()
         };
         let (url, other) = (resolve("1"), resolve("2"));
+        // This reports the limit before anything else parses the URL again.
+        if let Some(long) = url
+            .as_ref()
+            .filter(|it| it.as_str().len() > web_url::URL_MAX)
+        {
+            return web_url::check("url", Some(long.as_str()), &HTTP_SCHEMES, problems);
+        }
         let origins = url
             .as_ref()
             .zip(other)

@@ -302,3 +302,19 @@ fn a_diff_shows_only_the_changed_keys_of_a_step() {
     let changes: Vec<_> = changes.iter().map(|c| [c.field, &c.from, &c.to]).collect();
     assert_eq!(changes, [["multistep.steps[1]", "url: /a", "url: /b"]]);
 }
+
+#[test]
+fn the_length_of_a_url_is_checked_before_its_origin() {
+    for start in [
+        "blob:".repeat(12_800),
+        format!("https://user@a.test/{}", "a".repeat(4096)),
+    ] {
+        let problems = draft(&[&format!("url {start}https://a.test/")])
+            .check(None)
+            .unwrap_err();
+        assert!(
+            problems.to_string().contains("at most 4096 bytes"),
+            "{problems:.300}"
+        );
+    }
+}
