@@ -206,6 +206,30 @@ impl Project {
         before: usize,
         after: usize,
     ) -> Result<(), QuotaExceeded> {
+        self.check_growth(resource, before, after, "")
+    }
+
+    /// Like [`Self::check_count`], if only the minimum of the resulting number is known.
+    ///
+    /// # Errors
+    /// Even that minimum is a growth that ends above the limit.
+    #[doc(hidden)]
+    pub fn check_minimum(
+        &self,
+        resource: Resource,
+        before: usize,
+        minimum: usize,
+    ) -> Result<(), QuotaExceeded> {
+        self.check_growth(resource, before, minimum, " or more")
+    }
+
+    fn check_growth(
+        &self,
+        resource: Resource,
+        before: usize,
+        after: usize,
+        suffix: &str,
+    ) -> Result<(), QuotaExceeded> {
         let limit = resource.limit(&self.limits());
         let Some(limit) = limit.filter(|&limit| after > before && after > limit as usize) else {
             return Ok(());
@@ -221,7 +245,7 @@ impl Project {
         let is_custom = resource == Resource::Monitors && self.overrides.monitors.is_some();
         Err(QuotaExceeded {
             message: format!(
-                "{} has a limit of {}{including}, and this change would bring it to {after}",
+                "{} has a limit of {}{including}, and this change would bring it to {after}{suffix}",
                 self.with_plan(is_custom),
                 counted(limit, noun),
             ),

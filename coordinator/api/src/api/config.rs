@@ -376,6 +376,18 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
         extras.removal_cause = Cause::pruned_by(prune.labels.clone().into_iter().collect());
     }
     let mut wire = error::required(request.configuration, "configuration")?;
+    // Validation compiles regular expressions, so a file that cannot fit must not reach it.
+    let problems = ctx.monitor_quota_problems(wire.monitors.len());
+    if !problems.is_empty() {
+        return Ok(Planned {
+            extras,
+            current: snapshot(ctx).0,
+            plan: Err(problems),
+            generated_secrets: Vec::new(),
+            unrouted: None,
+            moved: BTreeMap::new(),
+        });
+    }
     let mut pages = Vec::new();
     for mut page in std::mem::take(&mut wire.others.status_pages) {
         if replace {

@@ -127,9 +127,15 @@ fn the_sixth_monitor_is_rejected_on_every_path() {
     acme.write_monitors(&["a", "b", "c", "e", "f"]);
     let apply = "apply -f all.yaml --prune --label by=file";
     acme.rejects(apply, LIMIT);
-    acme.write_monitors(&["a", "b", "c", "e", "f", "g, every: 5s"]);
+    acme.write_monitors(&["a", "b", "c", "e", "f, every: 5s"]);
     let error = acme.rejects(&format!("{apply} --dry-run"), LIMIT);
     assert!(error.contains("minimum interval of 60s"), "{error}");
+    // A file that exceeds the limit by itself is not validated.
+    acme.write_monitors(&["a", "b", "c", "e", "f", "g, every: 5s"]);
+    for line in [apply, &format!("{apply} --dry-run")] {
+        let error = acme.rejects(line, LIMIT);
+        assert!(!error.contains("minimum interval"), "{error}");
+    }
     assert_eq!(acme.ok("export"), before);
 
     // Only the net result counts. No rejected monitor was assigned to the agent.

@@ -66,6 +66,7 @@ impl Editor {
         pub(in crate::api) fn encryption() -> Arc<dyn Seal>;
         pub(in crate::api) fn ping_key() -> Option<PingKeyRecord>;
         pub(in crate::api) fn ping_token_holder(digest: &[u8; 32]) -> Result<Option<MonitorId>, Problem>;
+        pub(in crate::api) fn monitor_quota_problems(count: usize) -> Problems;
         pub(in crate::api) fn plan_with(
             on: &CompactConfiguration, desired: &DesiredConfiguration, monitors: &DesiredMonitors<'_>,
             extras: &PlanExtras, problems: Problems, new_token: &dyn Fn() -> PingToken

@@ -42,6 +42,24 @@ impl Handle {
         let _ = refund.await;
     }
 
+    /// The quota problem of any configuration with this many monitors, which needs no validation of them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn monitor_quota_problems(&self, count: usize) -> Problems {
+        let (project, now) = (self.project.settings(), self.context.clock.now());
+        let used = self
+            .directory
+            .read()
+            .used(Resource::Monitors, &project, now);
+        let mut problems = Problems::none();
+        if let Err(exceeded) =
+            project.check_minimum(Resource::Monitors, used.unwrap_or_default(), count)
+        {
+            problems.add("configuration", exceeded.message, exceeded.hint);
+        }
+        problems
+    }
+
     /// The quotas that applying the plan would exceed.
     pub(super) fn quota_problems(&self, plan: &CompactPlan) -> Problems {
         let (project, now) = (self.project.settings(), self.context.clock.now());
