@@ -204,6 +204,12 @@ impl DiskHistory {
             .await
     }
 
+    /// Starts flushing the large buffers of pings, which a small installation would keep for a day.
+    #[doc(hidden)]
+    pub async fn flush_pings(&self) -> Result<(), StoreError> {
+        self.run(|tables| tables.flush_pings()).await
+    }
+
     /// Starts deleting the journals that idle tables retain.
     #[doc(hidden)]
     pub async fn release_journals(&self) -> Result<(), StoreError> {

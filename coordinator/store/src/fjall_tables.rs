@@ -38,6 +38,8 @@ const JOURNALS_MAX: usize = 3;
 /// No table has this key. It sorts first, because `trim` relies on the highest key of each file.
 const UNUSED_KEY: &[u8] = &[0];
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// A smaller buffer of a ping table is not worth a file, which may not be merged for a long time.
+const PING_FLUSH_MIN: u64 = 1024 * 1024;
 /// The size of a table's files, in write buffers. Smaller buffers need smaller files, or each compaction
 /// would rewrite more old data for the same amount of new data.
 const BUFFERS_PER_FILE: u64 = 4;
@@ -422,6 +424,16 @@ impl Tables for FjallTables {
         let is_flushing = || keyspaces.iter().any(|it| it.sealed_memtable_count() > 0);
         while clock.monotonic() < deadline && is_flushing() {
             std::thread::sleep(FLUSH_POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
+    fn flush_pings(&self) -> Result<(), Cause> {
+        for table in [Table::Pings, Table::PingLog, Table::PingBodies] {
+            let keyspace = self.table(table)?;
+            if keyspace.tree.active_memtable().size() > PING_FLUSH_MIN {
+                keyspace.rotate_memtable().map_err(to_cause)?;
+            }
         }
         Ok(())
     }

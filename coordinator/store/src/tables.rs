@@ -178,6 +178,11 @@ pub(super) trait Tables: Send + Sync {
         Ok(())
     }
 
+    /// Starts writing the large buffers of the ping tables, which frees their memory.
+    fn flush_pings(&self) -> Result<(), Cause> {
+        Ok(())
+    }
+
     /// Lets the engine delete its old journals if they have accumulated.
     fn release_journals(&self) -> Result<(), Cause> {
         Ok(())

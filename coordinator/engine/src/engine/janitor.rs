@@ -29,8 +29,9 @@ const SWEEPS_PER_EXPIRY: u64 = 60;
 const SWEEPS_PER_SPAN_SCAN: u64 = 6 * 60;
 /// Not at startup, which has other work, but soon enough for a host that restarts often.
 const FIRST_SPAN_SCAN: u64 = 10;
-/// Sweeps between two flushes of the history, which limit what a damaged journal can lose. Each adds
-/// a file to every append-only table, and those files are never merged.
+/// Sweeps between two flushes of the whole history, which limit what a damaged journal can lose. Each
+/// adds a file to every append-only table, and those files are never merged. Large buffers of pings
+/// are also flushed with each expiry.
 const SWEEPS_PER_FLUSH: u64 = 24 * 60;
 /// Soon enough for a host that loses power every day.
 const FIRST_FLUSH: u64 = 10;
@@ -157,6 +158,7 @@ async fn maintain_tables(
         let projects = context.projects.all().into_iter().map(|project| project.id);
         history.forget_other_projects(projects.collect()).await?;
         history.release_journals().await?;
+        history.flush_pings().await?;
     }
     if sweeps % SWEEPS_PER_FLUSH == FIRST_FLUSH {
         history.flush_buffers().await?;

@@ -234,3 +234,27 @@ fn an_idle_table_does_not_retain_journals() {
     assert!(broken.unwrap().is_empty());
     assert_eq!(FjallTables::open(directory.path()).unwrap().all(), all);
 }
+
+#[test]
+fn only_ping_tables_with_large_buffers_are_flushed_hourly() {
+    let directory = tempfile::tempdir().unwrap();
+    let tables = FjallTables::open(directory.path()).unwrap();
+    let sizes = [
+        (Table::PingBodies, 1_100_000),
+        (Table::Pings, 900_000),
+        (Table::Events, 1_100_000),
+    ];
+    let puts = sizes.map(|(table, bytes)| (table, vec![1], Some(vec![7; bytes])));
+    tables.write(puts.into(), true).unwrap();
+    tables.flush_pings().unwrap();
+    let keyspaces = sizes.map(|(table, _)| tables.table(table).unwrap());
+    wait_until(|| keyspaces.iter().all(|it| it.sealed_memtable_count() == 0));
+    assert_eq!(keyspaces.map(|it| it.table_count()), [1, 0, 0]);
+
+    drop(tables);
+    let tables = FjallTables::open(directory.path()).unwrap();
+    for (table, bytes) in sizes {
+        let stored = tables.table(table).unwrap().get([1]).unwrap();
+        assert_eq!(stored.map(|it| it.len()), Some(bytes));
+    }
+}
