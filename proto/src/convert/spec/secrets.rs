@@ -151,7 +151,9 @@ fn restore_key(
                 return Restored::Nothing;
             };
             // If any other part of the URL changed, the stored values may not belong to it.
-            let kept = stored_text.filter(|kept| redact::url_query(kept) == *url);
+            // Versions up to 0.7.0 exported `^` in a path, which is now stored as `%5E`.
+            let encoded = |url: &str| url.replace('^', "%5E");
+            let kept = stored_text.filter(|kept| encoded(&redact::url_query(kept)) == encoded(url));
             kept.map(|kept| (field.set)(spec, kept.clone()))
         }
         ValueType::Secret(field) | ValueType::SecretBody(field) | ValueType::PrivateKey(field)

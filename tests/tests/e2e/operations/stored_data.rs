@@ -696,6 +696,11 @@ fn a_data_directory_and_a_backup_of_format_36_keep_the_incident_of_a_url_with_a_
         assert_eq!(shown["transitions"].as_array().unwrap().len(), 1, "{shown}");
         let deliveries = cli.json(&["channel", "deliveries", "hook"]).to_string();
         assert_eq!(deliveries.matches(incident).count(), 1, "{deliveries}");
+
+        // An export has a placeholder for each query value.
+        let with_query = |value| file.replace("/health", &format!("/health?key={value}"));
+        applied(&cli, &with_query("s3cret"), "");
+        assert_eq!(applied(&cli, &with_query("…"), "").out, "no changes\n");
     }
 }
 
