@@ -117,6 +117,14 @@ impl Gaps {
     }
 }
 
+/// Whether a route gives the system incidents of this severity a recipient.
+#[doc(hidden)]
+#[must_use]
+pub fn is_system_routed(severity: Severity, routing: &Routing) -> bool {
+    let mut picks = picks(&Case::system(severity), &[], routing).into_iter();
+    picks.any(|(_, rule)| matches!(rule, SelectionRule::Route(_)))
+}
+
 /// Whether several default channels receive system incidents of any severity, although a `notify` list or a
 /// route's monitor or label matcher divides the alerts among them.
 pub fn shares_system_incidents<'a>(
@@ -124,10 +132,7 @@ pub fn shares_system_incidents<'a>(
     routing: &Routing,
 ) -> bool {
     let selects_monitors = |route: &Route| !route.monitors.is_empty() || !route.labels.is_empty();
-    let is_routed = |severity| {
-        let mut picks = picks(&Case::system(severity), &[], routing).into_iter();
-        picks.any(|(_, rule)| matches!(rule, SelectionRule::Route(_)))
-    };
+    let is_routed = |severity| is_system_routed(severity, routing);
     let defaults: Vec<ChannelId> = routing.default_channels().map(|it| it.id).collect();
     if defaults.len() < 2 || (is_routed(Severity::Critical) && is_routed(Severity::Warning)) {
         return false;

@@ -87,6 +87,14 @@ impl Routing {
         !self.channels.is_empty() && !Severity::ALL.into_iter().any(has_recipient)
     }
 
+    /// Whether critical system incidents have a recipient, but those with a lower severity do not.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn omits_system_warnings(&self) -> bool {
+        let has_recipient = |severity| !picks(&Case::system(severity), &[], self).is_empty();
+        has_recipient(Severity::Critical) && !has_recipient(Severity::Warning)
+    }
+
     fn receives_any_alert(&self, channel: &Channel) -> bool {
         !channel.kind.is_rotation() && !self.report_only.contains(&channel.id)
     }

@@ -7,7 +7,7 @@ use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::gaps::{Gaps, shares_system_incidents};
+use vigilmon_common::notify::gaps::{Gaps, is_system_routed, shares_system_incidents};
 use vigilmon_common::notify::rotation_gaps;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{OutboxEntry, RowState};
@@ -278,10 +278,38 @@ pub(super) fn routes(directory: &Directory) -> Vec<Finding> {
     found.take(FINDINGS_MAX).collect()
 }
 
-/// Warns if teams with separate alerts all receive system incidents. The remedy is not a command,
-/// because a first route would disable default routing.
+/// Warns if system warnings reach no channel, or if teams with separate alerts all receive system
+/// incidents. The remedy is not a command, because a first route would disable default routing.
 pub(super) fn system_route(routing: &Routing, directory: &Directory) -> Option<Finding> {
-    let notify_lists = watched(directory).map(|it| it.notify);
+    const ROUTE_WARNINGS: &str =
+        "add a `system` route for the severity `warning`, to a channel that is not a call channel";
+    let warn = |text: &str, remedy| {
+        Some(finding(
+            "routes",
+            FindingLevel::Warn,
+            text.to_owned(),
+            remedy,
+        ))
+    };
+    if routing.omits_system_warnings() {
+        let text = "no channel receives system warnings, such as about an expiring certificate";
+        return warn(
+            text,
+            match routing.routes.is_empty() {
+                true => "add a channel that is not a call channel",
+                false => ROUTE_WARNINGS,
+            },
+        );
+    }
+    if !shares_system_incidents(watched(directory).map(|it| it.notify), routing) {
+        return None;
+    }
+    if is_system_routed(Severity::Critical, routing) {
+        return warn(
+            "every default channel receives system warnings",
+            ROUTE_WARNINGS,
+        );
+    }
     let text = "every default channel receives system incidents, which can contain the name of \
                 any monitor";
     let mut remedy =
@@ -290,8 +318,12 @@ pub(super) fn system_route(routing: &Routing, directory: &Directory) -> Option<F
     if routing.routes.is_empty() {
         remedy += ", because the first route disables default routing";
     }
-    shares_system_incidents(notify_lists, routing)
-        .then(|| finding("routes", FindingLevel::Warn, text.to_owned(), &remedy))
+    Some(finding(
+        "routes",
+        FindingLevel::Warn,
+        text.to_owned(),
+        &remedy,
+    ))
 }
 
 /// Upcoming shifts in which a rotation would notify nobody, or nobody new.

@@ -96,7 +96,13 @@ fn only_unacknowledged_critical_alerts_call_and_nothing_else_delays_a_call() {
 
     let minor = Job::add(&cli, "minor", "--severity warning");
     let critical = Job::add(&cli, "R&D's", "");
-    assert!(cli.run(&["doctor"]).out.contains("minor"));
+    let doctor = cli.run(&["doctor", "-o", "json"]).out;
+    for warning in [
+        "call channels receive only critical",
+        "no channel receives system warnings",
+    ] {
+        assert!(doctor.contains(warning), "{doctor}");
+    }
     fails(&cli, "route test minor", 1);
     minor.fail();
     minor.succeed();
