@@ -127,7 +127,7 @@ fn the_sixth_monitor_is_rejected_on_every_path() {
     acme.write_monitors(&["a", "b", "c", "e", "f"]);
     let apply = "apply -f all.yaml --prune --label by=file";
     acme.rejects(apply, LIMIT);
-    acme.write_monitors(&["a", "b", "c", "e", "f, every: 5s"]);
+    acme.write_monitors(&["a, every: 5s", "b", "c", "e", "f"]);
     let error = acme.rejects(&format!("{apply} --dry-run"), LIMIT);
     assert!(error.contains("minimum interval of 60s"), "{error}");
     // A file that exceeds the limit by itself is not validated.
