@@ -44,58 +44,59 @@ const SAMPLE_STEP: u64 = 7;
 const ALWAYS_SAMPLED: Range<u64> = 710..720;
 /// Seeds that found a bug in the product or in an oracle.
 const REGRESSIONS: &[u64] = &[
-    23,        // stored notifications waited for a clock that was set back
-    50,        // replayed votes resolved an incident later
-    94,        // results that waited in a link lost their order
-    141,       // a resolution in the future misdated the next incident
-    553,       // an idle agent hid that its region was blind
-    644,       // no confirmation check after too few successes
-    708,       // a returned and a lost region covered a monitor, although never together
-    719,       // the incident of two lost regions hid an outage in the third
-    730,       // an outage joined a round that had found nothing
-    1168,      // replayed votes opened an incident later
-    1608,      // a clock that was set back delayed a fired step for the incoming member
-    1831,      // a digest's link covered a relapse that was recognized after the digest
-    2352,      // an agent that was lost in the future kept its monitors
-    2444,      // an incident was resolved during a replay
-    4219,      // one replayed success resolved an incident
-    101_119,   // an incident was opened during a replay
-    112_473,   // results from before and after a clock step were replayed together
-    1_000_024, // the oracle counted a check of the previous assignment
-    1_001_925, // a held notification waited for the warm-up, although its incident was newer
-    1_002_967, // the oracle ignored a window during an outage without a quorum
-    1_003_904, // an escalation step waited for the warm-up, although its incident was newer
-    1_007_905, // the oracle ignored a clock that was set forward during a grace period
-    1_007_991, // the oracle applied a window to a ping that was missed just before it
-    702_950,   // the oracle did not know that a new agent inherits a Down vote
-    705_765,   // a `down_after` below the timeout delayed the alert by a timeout
-    706_794,   // an agent that declined all monitors hid that its region was blind
-    710_926,   // a flapping incident never ended after an edit and the loss of a region
-    711_863,   // an edit of an ancestor's regions released its dependents
-    801_119,   // two short restarts used up the retries of a ping
-    2_004_873, // the oracle ignored a dependent's own outage during its grace period
-    2_005_876, // removing the ancestor did not end a grace period
-    2_006_817, // an agent that declined each of its checks hid that its region was blind
-    2_007_153, // the oracle took a request for a missing vote for a renewal
-    2_008_857, // a dependent that relapsed just before its flapping ancestor was not held
-    2_010_828, // a restart after a clock step lost the flapping history
-    2_012_877, // a successor that never voted kept its predecessor's Up vote
-    2_014_854, // a clock that was set back extended a heartbeat's grace period
-    2_016_536, // a crash during an edit kept the recoveries of the previous target
-    3_003_777, // a first failure in a vote summary started no confirmation round
-    6_000_503, // the oracle took the failure of a redundant built-in region for a vote
-    6_002_596, // the oracle ignored a named region that had begun to decline
-    6_003_568, // the incident of a lost region hid a denial in another region
-    6_003_635, // the oracle ignored that `down_after` began with a smaller quorum
-    6_009_399, // the oracle counted the veto of an agent that was still reconnecting
-    6_013_910, // the oracle counted an opening in maintenance that the same commit resolved
-    6_017_610, // the replay counted timeouts that a later check had superseded
-    7_002_890, // the oracle ignored the confirmation checks of a slow ancestor
-    8_000_637, // the oracle counted `down_after` from the pass of a region that no longer voted
-    8_001_489, // the oracle ignored an affected built-in region that was lost
-    8_001_893, // an edit that kept the votes delayed the alert of an unknown monitor
+    23,         // stored notifications waited for a clock that was set back
+    50,         // replayed votes resolved an incident later
+    94,         // results that waited in a link lost their order
+    141,        // a resolution in the future misdated the next incident
+    553,        // an idle agent hid that its region was blind
+    644,        // no confirmation check after too few successes
+    708,        // a returned and a lost region covered a monitor, although never together
+    719,        // the incident of two lost regions hid an outage in the third
+    730,        // an outage joined a round that had found nothing
+    1168,       // replayed votes opened an incident later
+    1608,       // a clock that was set back delayed a fired step for the incoming member
+    1831,       // a digest's link covered a relapse that was recognized after the digest
+    2352,       // an agent that was lost in the future kept its monitors
+    2444,       // an incident was resolved during a replay
+    4219,       // one replayed success resolved an incident
+    101_119,    // an incident was opened during a replay
+    112_473,    // results from before and after a clock step were replayed together
+    1_000_024,  // the oracle counted a check of the previous assignment
+    1_001_925,  // a held notification waited for the warm-up, although its incident was newer
+    1_002_967,  // the oracle ignored a window during an outage without a quorum
+    1_003_904,  // an escalation step waited for the warm-up, although its incident was newer
+    1_007_905,  // the oracle ignored a clock that was set forward during a grace period
+    1_007_991,  // the oracle applied a window to a ping that was missed just before it
+    702_950,    // the oracle did not know that a new agent inherits a Down vote
+    705_765,    // a `down_after` below the timeout delayed the alert by a timeout
+    706_794,    // an agent that declined all monitors hid that its region was blind
+    710_926,    // a flapping incident never ended after an edit and the loss of a region
+    711_863,    // an edit of an ancestor's regions released its dependents
+    801_119,    // two short restarts used up the retries of a ping
+    2_004_873,  // the oracle ignored a dependent's own outage during its grace period
+    2_005_876,  // removing the ancestor did not end a grace period
+    2_006_817,  // an agent that declined each of its checks hid that its region was blind
+    2_007_153,  // the oracle took a request for a missing vote for a renewal
+    2_008_857,  // a dependent that relapsed just before its flapping ancestor was not held
+    2_010_828,  // a restart after a clock step lost the flapping history
+    2_012_877,  // a successor that never voted kept its predecessor's Up vote
+    2_014_854,  // a clock that was set back extended a heartbeat's grace period
+    2_016_536,  // a crash during an edit kept the recoveries of the previous target
+    3_003_777,  // a first failure in a vote summary started no confirmation round
+    6_000_503,  // the oracle took the failure of a redundant built-in region for a vote
+    6_002_596,  // the oracle ignored a named region that had begun to decline
+    6_003_568,  // the incident of a lost region hid a denial in another region
+    6_003_635,  // the oracle ignored that `down_after` began with a smaller quorum
+    6_009_399,  // the oracle counted the veto of an agent that was still reconnecting
+    6_013_910,  // the oracle counted an opening in maintenance that the same commit resolved
+    6_017_610,  // the replay counted timeouts that a later check had superseded
+    7_002_890,  // the oracle ignored the confirmation checks of a slow ancestor
+    8_000_637,  // the oracle counted `down_after` from the pass of a region that no longer voted
+    8_001_489,  // the oracle ignored an affected built-in region that was lost
+    8_001_893,  // an edit that kept the votes delayed the alert of an unknown monitor
     8_003_678, // the oracle counted `down_after` from a pass, although the monitor was already unknown
     9_001_560, // the recovery phase ended only one of two equal faults, which the drill found
+    10_000_394, // a held opening was released after a widening from global to global
 ];
 /// The minimum coverage of the default seeds, so that the oracles cannot pass vacuously.
 const HOURS_MIN: f64 = 1000.0;

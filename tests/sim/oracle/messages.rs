@@ -27,6 +27,8 @@ pub(crate) struct Messages {
     acknowledged: BTreeSet<IncidentId>,
     /// The incidents whose last automatic transition is "up for now", and when that was committed.
     pub(super) up_for_now: BTreeMap<IncidentId, Duration>,
+    /// When the last widening of each incident was committed.
+    widened_at: BTreeMap<IncidentId, Duration>,
     /// When each receiver last responded with `Retry-After`.
     limited_at: BTreeMap<usize, Duration>,
     /// The latest transition of each incident that each receiver has received, and when that was queued.
@@ -138,13 +140,15 @@ impl Messages {
             .any(|id| self.stored[id].received_at.is_some())
     }
 
-    /// Whether a receiver has received a notification of this transition or a later one, queued since this time.
+    /// Whether a receiver has received a notification of this transition or a later one, queued since this time
+    /// and since the last widening.
     pub(super) fn has_reached(
         &self,
         incident: IncidentId,
         (seq, since): (u32, Duration),
         receiver: usize,
     ) -> bool {
+        let since = since.max(self.widened_at.get(&incident).copied().unwrap_or_default());
         let latest = self.reached.get(&(incident, receiver));
         latest.is_some_and(|&(reached, queued_at)| reached >= seq && queued_at >= since)
     }
@@ -156,6 +160,9 @@ impl Messages {
             self.up_for_now.insert(incident.id, sim.now());
         } else if transition.by.is_none() {
             self.up_for_now.remove(&incident.id);
+        }
+        if kind == TransitionKind::Widened {
+            self.widened_at.insert(incident.id, sim.now());
         }
         if kind == TransitionKind::Acknowledged {
             self.acknowledged.insert(incident.id);

@@ -60,8 +60,11 @@ impl Record {
         own.filter(|it| it.scope == Scope::Global && it.up_since().is_none())
             .chain(reports.map(|id| &self.incidents[&id]))
             .any(|incident| {
+                // A held opening also reports a widening from global to global that precedes its release.
+                let newest_first = incident.transitions.iter().rev();
+                let in_scope = newest_first.take_while(|it| it.scope == incident.scope);
                 let since = (
-                    incident.last_scoped().unwrap().seq,
+                    in_scope.last().unwrap().seq,
                     self.failure_committed_at(incident),
                 );
                 let has_it = |to| self.messages.has_reached(incident.id, since, to);
