@@ -410,7 +410,7 @@ endpoints: [{name: web, url: 'tcp://h:1', conditions: ['[CONNECTED] == true'], a
         let sent = text(event).unwrap_or_default();
         match event.starts_with("system.") {
             true => assert!(
-                sent.starts_with("TRIGGERED Vigilmon ") && sent.ends_with("home has no agent"),
+                sent.starts_with("TRIGGERED Vigilmon ") && sent.contains(": home has no agent"),
                 "{event}: {sent}"
             ),
             false => assert_eq!(sent, "TRIGGERED web ", "{event}"),

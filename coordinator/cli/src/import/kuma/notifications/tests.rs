@@ -206,9 +206,10 @@ fn a_webhook_is_called_for_every_page_but_for_no_other_update() {
     let finished = imported(&json!({"type": "webhook", "webhookURL": URL}));
     let render = |event| testing::render(finished.object("channels", "ops"), event);
     for event in testing::PAGES {
-        let expected = match event.starts_with("system.") {
-            true => "SYSTEM: home has no agent",
-            false => "[web] [🔴 Down]",
+        let expected = match event {
+            "system.opened opened" => "SYSTEM: home has no agent",
+            "system.reminder opened" => "STILL OPEN: home has no agent",
+            _ => "[web] [🔴 Down]",
         };
         assert!(
             render(event).is_some_and(|it| it.contains(expected)),
