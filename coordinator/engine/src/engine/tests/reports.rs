@@ -143,12 +143,10 @@ async fn a_report_lists_what_is_still_down_after_a_forced_resolution() {
         world.report_for(secs(60), &vec![outcome; 3]).await;
         fixture.settle().await;
         let latest = reports(fixture).await.pop().unwrap();
-        Body::from_json(&latest.body)
-            .unwrap()
-            .data
-            .report
-            .unwrap()
-            .down
+        let report = Body::from_json(&latest.body).unwrap().data.report;
+        let mut names = report.unwrap().down;
+        names.sort();
+        names
     };
 
     fixture.ping(backup, Signal::Fail).await;
