@@ -491,7 +491,7 @@ heartbeats:
   - {name: cron, cron: "0 2 * * 1,3", tz: Asia/Tokyo, grace: 0s}
 routes:
   - name: pager
-    match: {severity: [info, critical], labels: {team: " a, b "}, monitor: [web, job], event: [resolved, opened]}
+    match: {severity: [info, critical], labels: {team: " a, b "}, monitor: [web, job], event: [resolved, updated, opened]}
     to: [zulu, alpha]
     then: [{after: 1500ms, to: [mike]}]
 status_pages:
