@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use vigilmon_common::notify::channel::ChannelKind;
+use vigilmon_common::notify::service::twilio_call::TWILIO_CALL;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::REPORT;
 use vigilmon_proto::v1;
@@ -289,6 +290,11 @@ fn kind(channel: &v1::Channel) -> &str {
         Some(v1::channel::Kind::Rotation(_)) => "rotation",
         None => "unknown",
     }
+}
+
+/// Whether its notifications are phone calls, which only critical incidents cause.
+pub(super) fn is_call(channel: &v1::Channel) -> bool {
+    kind(channel) == TWILIO_CALL.name
 }
 
 /// The settings of a service that are not secrets, such as a recipient.

@@ -151,6 +151,9 @@ impl Uses {
                 shell_word(&channel.name)
             ));
         }
+        if super::is_call(channel) {
+            clauses.push("only critical incidents cause a call".to_owned());
+        }
         clauses.join("; ")
     }
 }

@@ -6,8 +6,8 @@ use vigilmon_proto::v1::picked_by::Picker;
 
 use super::show::scope_word;
 use crate::client::Client;
-use crate::commands::dependencies;
 use crate::commands::silence::Silences;
+use crate::commands::{channel, dependencies};
 use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
@@ -17,7 +17,10 @@ pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Resul
     let response = fetch(monitor, client).await?;
     let silences = Silences::of(monitor, client).await?;
     match format {
-        Format::Table => output::lines(&[lines(&response), silences.lines()].concat()),
+        Format::Table => {
+            let calls = omitted_calls(&response, client).await?;
+            output::lines(&[lines(&response), calls, silences.lines()].concat());
+        }
         format => output::data(format, &silences.added_to(to_json(&response))),
     }
     Ok(exit::DONE)
@@ -29,6 +32,25 @@ pub(super) async fn fetch(monitor: &str, client: &Client) -> Result<v1::ExplainR
         monitor: monitor.to_owned(),
     };
     Ok(client.routes().explain(request).await?.into_inner())
+}
+
+/// Explains why the project's call channels are missing for a monitor that is not critical.
+async fn omitted_calls(
+    response: &v1::ExplainResponse,
+    client: &Client,
+) -> Result<Vec<String>, Failure> {
+    let mut scopes = response.explanations.iter();
+    if scopes.all(|it| it.severity() == v1::Severity::Critical) {
+        return Ok(Vec::new());
+    }
+    let channels = channel::all(client).await?;
+    let calls = channels.iter().filter(|it| channel::is_call(it));
+    let line = |it: &v1::Channel| format!("{} calls only for critical incidents", it.name);
+    let mut lines: Vec<String> = calls.map(line).collect();
+    if !lines.is_empty() {
+        lines.insert(0, String::new());
+    }
+    Ok(lines)
 }
 
 fn lines(response: &v1::ExplainResponse) -> Vec<String> {

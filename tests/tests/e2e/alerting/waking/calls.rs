@@ -104,6 +104,11 @@ fn only_unacknowledged_critical_alerts_call_and_nothing_else_delays_a_call() {
         assert!(doctor.contains(warning), "{doctor}");
     }
     fails(&cli, "route test minor", 1);
+    let explanation = ok(&cli, "route explain minor");
+    let reason = "phone calls only for critical incidents";
+    assert!(explanation.contains(reason), "{explanation}");
+    let shown = ok(&cli, "channel show phone");
+    assert!(shown.contains("cause a call"), "{shown}");
     minor.fail();
     minor.succeed();
     critical.fail();
