@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde_json::json;
+use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::{command_line, receiver, wait};
 
@@ -89,6 +90,43 @@ fn one_route_sends_only_critical_incidents_to_webhook_and_email() {
         fixture.email_subjects(&without_scheme(&blog.url())),
         Vec::<String>::new()
     );
+}
+
+#[test]
+fn the_documented_monitor_of_redundant_servers_pages_only_when_all_fail() {
+    // Checks every second would exceed the token's default rate limit.
+    let fixture = Fixture::start_with(|options, _| options.args(&["--api-rate", "6000"]));
+    let run = |line: &str| fixture.cli.ok(&Vec::from_iter(line.split(' ')));
+    run(&format!("route add pager --severity critical --to {HOOK}"));
+    let servers = [("ns1", Target::start()), ("ns2", Target::start())];
+    for (name, server) in &servers {
+        let member = ["--severity", "warning", "--label", "role=dns"];
+        fixture.add_monitor(name, &server.url(), &member);
+    }
+    let token = run("token add --role viewer --label dns");
+    let reader = Reader::new();
+    reader.link(&fixture.up.data(), "vigilmon-data");
+    let mut examples = blocks("monitoring/partial-failures.md", "sh").into_iter();
+    let command = examples.find(|it| it.contains("VIEWER_TOKEN")).unwrap();
+    let command = command.replace("https://vigilmon.example.com", &fixture.up.url(""));
+    reader.types(&format!("export VIEWER_TOKEN={}\n{command}", token.trim()));
+    fixture.wait_for_status("dns", "up");
+
+    servers[0].1.behave(Behaviour::status(503));
+    fixture.wait_for_status("ns1", "down");
+    run("monitor check dns");
+    assert!(fixture.receiver.messages(HOOK).is_empty());
+
+    run("monitor edit dns --every 2s --timeout 2s --down-after 1s");
+    servers[1].1.behave(Behaviour::status(503));
+    let page = fixture.wait_for("incident.opened", "dns").body.to_string();
+    assert!(page.contains("$.meta.total"), "{page}");
+
+    servers[0].1.behave(Behaviour::healthy());
+    fixture.wait_for("incident.resolved", "dns");
+    for (name, _) in &servers {
+        assert!(fixture.webhook_events(name).is_empty(), "{name}");
+    }
 }
 
 #[test]

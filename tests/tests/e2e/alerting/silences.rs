@@ -6,8 +6,9 @@ use std::time::SystemTime;
 
 use serde_json::Value;
 use vigilmon_common::time::Time;
+use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::target::{Behaviour, Target};
-use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, HOOK, MAIL, WAIT_TIMEOUT};
@@ -167,6 +168,41 @@ fn a_silence_expires() {
             .contains("held by silence")
     );
     fixture.wait_for("incident.opened", "job");
+}
+
+#[test]
+fn the_documented_deployment_check_fails_for_one_region_and_holds_the_alert() {
+    let (fixture, shop) = (Fixture::start(), Target::start());
+    let version = |number: &str| Behaviour::body(&format!(r#"{{"version": "{number}"}}"#));
+    fixture.add_monitor("shop", &shop.url(), &["--label", "app=shop"]);
+    let reader = Reader::new();
+    reader.link(&fixture.up.data(), "vigilmon-data");
+    let mut examples = blocks("operations/configuration-as-code.md", "sh").into_iter();
+    let pipeline = examples.find(|it| it.contains("# Deploy here.")).unwrap();
+    let pipeline = pipeline.replace("https://shop.example.com/version", &shop.url());
+
+    shop.behave(version("2.4.1"));
+    reader.types(&pipeline);
+    shop.behave_in(REGIONS[0], version("2.4.0"));
+    let failed = reader.run("sh", &["-euc", &pipeline]);
+    assert_eq!(failed.code, 1, "{failed:#?}");
+    assert!(failed.out.contains("2.4.0"), "{failed:#?}");
+    // The default quorum misses the outdated region.
+    reader.types(&pipeline.replace(" --quorum any", ""));
+
+    shop.behave(Behaviour::status(503));
+    wait_for_delivery_text(&fixture, "held by silence");
+    assert!(fixture.webhook_events("shop").is_empty());
+    for silence in fixture.cli.rows(&words("silence list")) {
+        let name = silence["name"].as_str().unwrap();
+        fixture.cli.ok(&["silence", "remove", name]);
+    }
+    fixture.wait_for("incident.opened", "shop");
+
+    fixture.cli.ok(&words("monitor pause shop"));
+    assert_eq!(fixture.cli.run(&words("monitor check shop")).code, 1);
+    shop.behave(version("2.4.1"));
+    fixture.cli.ok(&words("monitor check shop"));
 }
 
 #[test]
