@@ -42,6 +42,9 @@ fn visitors_see_an_outage_and_the_recovery_without_a_reload() {
         || browser.text("h1") == "All systems operational",
     );
     browser.eval("window.same = true");
+    // A screen reader announces only changes within a live region that already exists.
+    browser.eval("Boolean(window.liveRegion = document.querySelector('[role=status]'))");
+    browser.eval("document.querySelector('.bar').focus()");
 
     up.cli().ok(&["demo", "break"]);
     wait::until_true_slow("a monitor is down", WAIT_TIMEOUT, || is_down(&up));
@@ -55,6 +58,9 @@ fn visitors_see_an_outage_and_the_recovery_without_a_reload() {
         LIVE_UPDATE_TIMEOUT,
         || browser.text("main").contains("Outages: 1"),
     );
+    let is_announced = "liveRegion?.isConnected && liveRegion.innerText.includes('outage')";
+    assert_eq!(browser.eval(is_announced), true);
+    assert_eq!(browser.eval("document.activeElement.matches('.bar')"), true);
     up.cli().ok(&["demo", "fix"]);
     wait::until_true("the open page shows the recovery", WAIT_TIMEOUT, || {
         browser.text("h1") == "All systems operational"
@@ -65,6 +71,33 @@ fn visitors_see_an_outage_and_the_recovery_without_a_reload() {
         "the page was not reloaded"
     );
     assert_eq!(browser.errors(), [""; 0]);
+}
+
+/// The classes of a bar's days whose contrast with the card is below the 3:1 of WCAG 1.4.11.
+const FAINT_DAYS: &str = "['day', 'slow', 'brief', 'out', 'planned'].filter(name => {
+    const luminance = color => color.match(/[\\d.]+/g).slice(0, 3).map(it => it / 255)
+        .map(it => it <= 0.04045 ? it / 12.92 : ((it + 0.055) / 1.055) ** 2.4)
+        .reduce((sum, it, n) => sum + it * [0.2126, 0.7152, 0.0722][n], 0.05);
+    const path = document.querySelector('.bar path');
+    path.setAttribute('class', name);
+    const day = luminance(getComputedStyle(path)[name == 'day' ? 'stroke' : 'fill']);
+    const card = luminance(getComputedStyle(path.closest('.card')).backgroundColor);
+    return !(Math.max(day / card, card / day) >= 3);
+})";
+
+#[test]
+fn every_state_of_a_day_has_enough_contrast() {
+    let up = Up::start(&Options::coordinator());
+    let cli = up.cli();
+    cli.ok(&["heartbeat", "add", "job", "--every", "25h"]);
+    let add = ["status-page", "add", "acme", "--title", "Acme"];
+    cli.ok(&[&add[..], &["--monitors", "job"]].concat());
+    let browser = Browser::start();
+    browser.open(&up.url("/status/acme"));
+    for is_dark in [false, true] {
+        browser.show_as(1280, is_dark);
+        assert_eq!(browser.eval(FAINT_DAYS), json!([]), "dark: {is_dark}");
+    }
 }
 
 #[test]
