@@ -189,19 +189,18 @@ fn bar(starts: &[Zoned], shift: &NamedShift, index: usize) -> Option<Bar> {
 }
 
 /// Labels the bars of a row, given the number, name and room in characters of each. The row shows
-/// only names or only numbers, because a number next to a name looks like a count.
+/// only names or only numbers, because a number next to a name looks like a count. Its widest bars
+/// decide which, and a bar without room has no label.
 fn row_labels(bars: &[(usize, &str, usize)]) -> Vec<String> {
-    let names = bars.iter().map(|&(_, name, room)| fitting_name(name, room));
-    let number = |&(number, _, room): &(usize, &str, usize)| {
-        let label = number.to_string();
-        if label.len() <= room {
-            label
-        } else {
-            String::new()
-        }
+    let most_room = bars.iter().map(|&(.., room)| room).max();
+    let mut widest = bars.iter().filter(|&&(.., room)| Some(room) == most_room);
+    let shows_names = widest.all(|&(_, name, room)| fitting_name(name, room).is_some());
+    let label = |&(number, name, room): &(usize, &str, usize)| match shows_names {
+        true => fitting_name(name, room),
+        false => Some(number.to_string()).filter(|label| label.len() <= room),
     };
-    let names: Option<Vec<String>> = names.collect();
-    names.unwrap_or_else(|| bars.iter().map(number).collect())
+    let labels = bars.iter().map(label);
+    labels.map(Option::unwrap_or_default).collect()
 }
 
 /// The name or its start within `room` characters, or `None` if only a number fits.
@@ -210,8 +209,7 @@ fn fitting_name(name: &str, room: usize) -> Option<String> {
         return Some(name.to_owned());
     }
     if room < ABBREVIATION_MIN {
-        // A bar that is too narrow for any label does not affect its row.
-        return (room == 0).then(String::new);
+        return None;
     }
     let mut label = String::new();
     for character in name.chars() {

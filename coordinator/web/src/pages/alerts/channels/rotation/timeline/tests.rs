@@ -71,15 +71,32 @@ fn hourly_shifts_fill_one_row_per_day_across_both_clock_changes() {
 }
 
 #[test]
-fn a_row_shows_either_names_or_numbers() {
-    for (room, expected) in [
-        (20, ["ops", "phone-a+mail-a"]),
-        (10, ["ops", "phone-a+…"]),
-        (7, ["1", "12"]),
-        (1, ["1", ""]),
-        (0, ["ops", ""]),
+fn the_widest_bars_decide_between_names_and_numbers() {
+    for (rooms, expected) in [
+        ([9, 20], ["ops", "phone-a+mail-a"]),
+        ([9, 10], ["ops", "phone-a+…"]),
+        ([9, 7], ["ops", ""]),
+        ([2, 20], ["", "phone-a+mail-a"]),
+        ([6, 7], ["1", "12"]),
+        ([7, 7], ["1", "12"]),
+        ([3, 1], ["1", ""]),
+        ([0, 0], ["", ""]),
     ] {
-        let labels = row_labels(&[(1, "ops", 9), (12, "phone-a+mail-a", room)]);
-        assert_eq!(labels, expected);
+        let labels = row_labels(&[(1, "ops", rooms[0]), (12, "phone-a+mail-a", rooms[1])]);
+        assert_eq!(labels, expected, "{rooms:?}");
     }
+}
+
+#[test]
+fn a_weekly_rotation_shows_names_although_each_row_starts_with_a_short_bar() {
+    // Mondays at 08:00 and 09:00.
+    let boundaries = [
+        "2027-01-04T07:00:00Z",
+        "2027-01-04T08:00:00Z",
+        "2027-01-11T08:00:00Z",
+        "2027-01-18T08:00:00Z",
+    ];
+    let timeline = timeline(&boundaries.map(time));
+    let labels: Vec<_> = timeline.rows[1].bars.iter().map(|it| &it.label).collect();
+    assert_eq!(labels, ["", "phone-a"]);
 }
