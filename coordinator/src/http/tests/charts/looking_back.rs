@@ -73,8 +73,8 @@ async fn a_period_states_how_many_of_its_failures_it_lists() {
     let listed =
         async |from, length| failures(&dashboard.get(&period(from, length)).await).to_owned();
     // Nine reasons in adjacent points, and one reason in twelve separate points.
-    for n in 0..9 {
-        let (at, outcome) = (hour(0) + MINUTE * n, failure(&format!("reason {n}")));
+    for (n, letter) in (0..).zip('a'..='i') {
+        let (at, outcome) = (hour(0) + MINUTE * n, failure(&format!("reason {letter}")));
         dashboard.store_results(at, MINUTE, outcome).await;
     }
     for n in 0..12 {
@@ -93,7 +93,7 @@ async fn a_period_states_how_many_of_its_failures_it_lists() {
 
     let nine = listed(hour(0), HOUR).await;
     assert!(nine.contains("Showing 16 of 18 failed checks."), "{nine}");
-    assert!(nine.contains("reason 8") && !nine.contains("reason 0"));
+    assert!(nine.contains("reason i") && !nine.contains("reason a"));
     assert!(listed(hour(1), HOUR).await.contains("Showing 10 of 12"));
     assert!(listed(hour(2), HOUR).await.contains("No failed checks."));
     let mixed = listed(hour(3), HOUR).await;

@@ -1,6 +1,7 @@
 //! Groups a monitor's failed checks by their reason.
 
 use vigilmon_api::api::{RegionResult, Resources};
+use vigilmon_common::outcome::{Reason, ReasonCode};
 use vigilmon_common::result::Observation;
 use vigilmon_proto::keys::without_flags;
 
@@ -14,7 +15,7 @@ const FAILURES_SHOWN: usize = 8;
 /// The label of the hint among a result's details.
 pub(crate) const HINT: &str = "Hint";
 
-/// The checks that failed for one reason, with the details of the latest one.
+/// The checks that failed for one reason, with the text and the details of the latest one.
 pub(crate) struct Failure {
     pub(super) key: String,
     pub(super) outcome: &'static str,
@@ -34,16 +35,13 @@ pub(crate) struct Failure {
 pub(crate) fn by_reason(results: &[RegionResult], directory: &Resources) -> Vec<Failure> {
     let mut failures: Vec<Failure> = Vec::new();
     for RegionResult { region, result } in results {
-        let Some(reason) = result.outcome.reason().map(ToString::to_string) else {
+        let Some(reason) = result.outcome.reason() else {
             continue;
         };
         let outcome = result.outcome.kind().as_str();
         let (region, at) = (directory.display_name(region), HtmlTime::at(result.started));
-        let same = failures
-            .iter()
-            .position(|it| it.outcome == outcome && it.reason == reason);
-        if let Some(index) = same {
-            let failure = &mut failures[index];
+        let key = format!("{outcome}-{}", group_key(reason));
+        if let Some(failure) = failures.iter_mut().find(|it| it.key == key) {
             failure.count += 1;
             failure.first = at;
             if let Err(place) = failure.regions.binary_search(&region) {
@@ -52,7 +50,7 @@ pub(crate) fn by_reason(results: &[RegionResult], directory: &Resources) -> Vec<
         } else if failures.len() < FAILURES_SHOWN {
             let observation = result.observation.as_deref();
             failures.push(Failure {
-                key: format!("{outcome}-{}", entity_tag(&reason).trim_matches('"')),
+                key,
                 outcome,
                 regions: vec![region],
                 count: 1,
@@ -60,7 +58,7 @@ pub(crate) fn by_reason(results: &[RegionResult], directory: &Resources) -> Vec<
                 first: at,
                 at,
                 took: format_latency(result.took),
-                reason,
+                reason: reason.to_string(),
                 facts: observation.map(facts).unwrap_or_default(),
                 excerpt: observation.map_or_else(String::new, |o| o.body_excerpt.clone()),
                 steps: step_rows(result),
@@ -68,6 +66,24 @@ pub(crate) fn by_reason(results: &[RegionResult], directory: &Resources) -> Vec<
         }
     }
     failures
+}
+
+/// Equal for reasons that differ only in measured values, such as a response time. The numbers in a
+/// status, a step's label or an assertion identify the failure, so they count.
+fn group_key(reason: &Reason) -> String {
+    let text = reason.to_string();
+    let step = text.strip_prefix("step ");
+    let step = step.and_then(|rest| rest.split([' ', ':']).next());
+    let quotes_assertion = matches!(
+        reason.code,
+        ReasonCode::HttpBody | ReasonCode::HttpBodyTruncated | ReasonCode::HttpJson
+    );
+    let assertion = text.split('`').nth(1).filter(|_| quotes_assertion);
+    // A duration changes its unit at one second.
+    let mut words = text.replace(" ms", " s");
+    words.retain(|it| !it.is_ascii_digit() && it != '.');
+    let identity = format!("{:?}", (reason.status_code, step, assertion, words));
+    entity_tag(&identity).replace('"', "")
 }
 
 pub(crate) fn facts(observation: &Observation) -> Vec<(&'static str, String)> {
@@ -97,4 +113,29 @@ pub(crate) fn facts(observation: &Observation) -> Vec<(&'static str, String)> {
         facts.push(("Certificate expires", end.to_rfc3339()));
     }
     facts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_reasons_that_differ_in_measured_values_share_a_key() {
+        use ReasonCode::{HttpBody, HttpHeader, HttpJson, Latency, Timeout};
+        #[rustfmt::skip] // One line per case.
+        let cases = [
+            (Latency, "took 577 ms, exceeding 100ms", "took 1.20 s, exceeding 100ms", true),
+            (HttpJson, "`$.queue < 5` failed: got 7", "`$.queue < 5` failed: got 12.5", true),
+            (HttpHeader, "header age is `7`, expected `0`", "header age is `9`, expected `0`", true),
+            (Latency, "step 1: took 577 ms", "step 1: took 612 ms", true),
+            (HttpJson, "`$.db` failed: got 0", "`$.cache` failed: got 0", false),
+            (HttpJson, "`$.db[0]` failed: got 0", "`$.db[1]` failed: got 0", false),
+            (HttpBody, "body contains `error 1`", "body contains `error 2`", false),
+            (Timeout, "step 1: timed out", "step 2: timed out", false),
+        ];
+        for (code, first, second, is_shared) in cases {
+            let [a, b] = [first, second].map(|text| group_key(&Reason::new(code, text)));
+            assert_eq!(a == b, is_shared, "{first} and {second}");
+        }
+    }
 }
