@@ -16,6 +16,7 @@ mod heartbeats;
 mod history_bar;
 mod http_verdicts;
 mod incident;
+mod incident_rows;
 mod live_updates;
 mod manual;
 mod monitor_page;

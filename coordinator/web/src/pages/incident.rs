@@ -317,7 +317,7 @@ fn build_page(
 }
 
 /// The last scope alone would describe a global outage as a regional one.
-fn scope_text(incident: &Incident) -> &'static str {
+pub(super) fn scope_text(incident: &Incident) -> &'static str {
     let was_global = incident
         .transitions
         .iter()

@@ -1,5 +1,5 @@
-//! The incident list, and the incident rows that other pages embed. Incidents are sorted newest
-//! first, but the first page starts with the open ones regardless of age.
+//! The incident list. Incidents are sorted newest first, but the first page starts with the open
+//! ones regardless of age.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -8,70 +8,31 @@ use std::time::Duration;
 use askama::Template;
 use axum::extract::State;
 use vigilmon_api::api;
-use vigilmon_api::api::{ApiError, Editor, IncidentPlace, Resources, Viewer};
+use vigilmon_api::api::{ApiError, Editor, IncidentPlace, Viewer};
 use vigilmon_common::id::IncidentId;
-use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus, Scope, Subject};
+use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus, Subject};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::LATELY;
 
+pub(super) use self::row::IncidentRow;
 use self::view::{STATES, View};
 use super::{Frame, PageResult, Pages, RenderMode, see_other};
-use crate::pages::components::format::{HtmlTime, format_duration};
+use crate::pages::components::format::format_duration;
 use crate::pages::components::params::Params;
 use crate::pages::components::uptime::PERIOD_LABELS as PERIOD_NAMES;
 use crate::pages::forms::fields::FormValues;
 use crate::pages::forms::filter_form::{FilterErrors, suggested_names};
 
 pub(super) mod recent;
+mod row;
 mod view;
 
 /// Incidents per page.
 const PAGE: usize = 50;
 /// How often live updates repeat a search of the history while no open incident changes.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(60);
-
-pub(super) struct IncidentRow {
-    pub(super) id: String,
-    pub(super) what: String,
-    pub(super) status: &'static str,
-    pub(super) scope: &'static str,
-    pub(super) severity: &'static str,
-    pub(super) why: String,
-    pub(super) started: HtmlTime,
-    pub(super) duration: Option<String>,
-}
-
-impl IncidentRow {
-    pub(super) fn of(incident: &Incident, directory: &Resources) -> Self {
-        let names = incident.named.iter().map(|r| directory.display_name(r));
-        let names: Vec<String> = names.collect();
-        let why = match (&incident.subject, names.join(", ")) {
-            // The summary is already the title.
-            (Subject::System(_), _) => String::new(),
-            (Subject::Monitor(_), names) if names.is_empty() || !has_quorum(incident) => {
-                incident.current_reason().to_string()
-            }
-            (Subject::Monitor(_), names) => format!("{} — {names}", incident.current_reason()),
-        };
-        Self {
-            id: incident.id.to_string(),
-            what: what(incident),
-            status: incident.status.as_str(),
-            scope: incident.scope.as_str(),
-            severity: incident.severity.as_str(),
-            why,
-            started: HtmlTime::at(incident.started_at),
-            duration: incident.duration().map(format_duration),
-        }
-    }
-
-    /// Whether to show the scope. The usual one, global, is omitted.
-    pub(super) fn special(&self) -> bool {
-        self.scope != Scope::Global.as_str()
-    }
-}
 
 /// Whether several regions voted on the incident. If not, pages do not mention regions or quorums.
 pub(super) fn has_quorum(incident: &Incident) -> bool {

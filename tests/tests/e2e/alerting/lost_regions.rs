@@ -80,6 +80,12 @@ fn an_acknowledged_outage_ends_with_its_repair_and_the_next_one_pages() {
     assert_eq!(closed.regions("stale"), [lost]);
     let narrowed = wait_for("majority", "narrowed", 1);
     assert_eq!(narrowed.regions("failing"), [failing]);
+    for path in ["/incidents?monitor=majority", "/monitors/majority"] {
+        let page = Visitor::operator(&up).get(path);
+        page.shows("regional (was global)");
+    }
+    let list = Visitor::operator(&up).get("/incidents").shows("System");
+    assert!(!list.shows("has no agent").body.contains(">system<"));
     // No region of this monitor has observed a repair.
     let awaited = format!("the incident waits for a vote from {lost}");
     let shown = ok(&cli, "monitor show held");
