@@ -33,6 +33,7 @@ function local(time, hasSeconds = true, hasDate = time.toDateString() !== new Da
 }
 
 const minute = (time) => local(time, false);
+const seconds = (time) => local(time, true, false);
 const dated = (time) => local(time, true, true);
 
 // The value of a `datetime-local` input for this time.
@@ -50,10 +51,10 @@ export function localize(root) {
       const seconds = (Date.now() - time) / 1000;
       const isOngoing = element.classList.contains("for");
       write(element, isOngoing ? `for ${span(Math.max(0, seconds))}` : age(seconds, element.classList.contains("until")));
-    } else if (element.dataset.shown !== utc) {
-      element.dataset.shown = utc;
+    } else if (element.dataset.shown !== utc + element.className) {
+      element.dataset.shown = utc + element.className;
       element.title = full;
-      write(element, ({ clock, dated, day, minute }[element.className] ?? local)(time));
+      write(element, ({ clock, dated, day, minute, seconds }[element.className] ?? local)(time));
     }
   }
 }

@@ -48,6 +48,14 @@ impl HtmlTime {
         Self { at, class: "clock" }
     }
 
+    /// Shown as hour, minute and second.
+    pub(crate) const fn seconds(at: Time) -> Self {
+        Self {
+            at,
+            class: "seconds",
+        }
+    }
+
     /// Shown as hour and minute, with the date unless it is today.
     pub(crate) const fn minute(at: Time) -> Self {
         Self {
@@ -76,6 +84,13 @@ impl fmt::Display for HtmlTime {
             "clock" => {
                 let clock = iso.get(11..16).unwrap_or_default();
                 write!(f, "<time datetime=\"{iso}\" class=\"clock\">{clock}</time>")
+            }
+            "seconds" => {
+                let clock = iso.get(11..19).unwrap_or_default();
+                write!(
+                    f,
+                    "<time datetime=\"{iso}\" class=\"seconds\">{clock}</time>"
+                )
             }
             "" => write!(f, "<time datetime=\"{iso}\">{text} UTC</time>"),
             class => {

@@ -166,7 +166,7 @@ impl Charts {
         base: &str,
     ) -> Option<ChartSection> {
         let monitor = ctx.monitor(&monitor_of(incident)?.to_string()).ok()?;
-        let period = Period::around(incident);
+        let period = Period::around(incident, monitor.created_at);
         let card = self.card(ctx, &monitor, period, base).await.ok()?;
         let path = format!("{base}{}?{}", monitor::path(monitor.id), period.query());
         let controls = Controls::MonitorLink(path);

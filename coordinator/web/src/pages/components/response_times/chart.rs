@@ -31,6 +31,8 @@ const GRID_LINES_MAX: u64 = 4;
 const LINE_STYLES: usize = 8;
 /// The longest axis with clock times instead of dates: two days, plus a partial hour.
 const CLOCK_AXIS_MAX: Duration = Duration::from_hours(49);
+/// A shorter axis has labels with seconds. Truncated to minutes, they would look unevenly spaced.
+const MINUTE_AXIS_MIN: Duration = Duration::from_mins(20);
 
 /// The outages that count for uptime, plus the regional incidents of `regions`.
 fn down_in(regions: &[(Region, String)], incidents: &[Arc<Incident>], now: Time) -> Spans {
@@ -273,6 +275,7 @@ impl Drawing {
             // The last step may end at the coming midnight.
             let past = at.min(self.span.to);
             match self.span.step {
+                _ if whole < MINUTE_AXIS_MIN => HtmlTime::seconds(at).to_string(),
                 _ if whole <= CLOCK_AXIS_MAX => HtmlTime::clock(at).to_string(),
                 step if step < DAY => format!(
                     "<time datetime=\"{}\" class=\"day\">{}</time>",

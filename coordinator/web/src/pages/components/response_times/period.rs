@@ -15,7 +15,7 @@ const RECENT_POINTS: u32 = 60;
 /// Younger monitors show [`Period::Recent`] by default, because a chart of 24 hours would be mostly
 /// empty.
 const YOUNG: Duration = Duration::from_hours(6);
-/// The shortest chart of raw results. The five labels of its axis are different minutes.
+/// The shortest chart of raw results.
 const RAW_LENGTH_MIN: Duration = Duration::from_mins(4);
 /// The shortest chart of hourly summaries.
 const HOURLY_LENGTH_MIN: Duration = Duration::from_hours(6);
@@ -62,9 +62,11 @@ impl Period {
         }
     }
 
-    pub(super) fn around(incident: &Incident) -> Self {
+    /// Omits the time before the monitor was created, which has no results.
+    pub(super) fn around(incident: &Incident, created_at: Time) -> Self {
+        let started = incident.started_at;
         let to = incident.ended_at.map(|end| end + AFTER_INCIDENT);
-        Self::Custom(incident.started_at - BEFORE_INCIDENT, to)
+        Self::Custom(created_at.clamp(started - BEFORE_INCIDENT, started), to)
     }
 
     /// The query string that selects this period, without its `?`.

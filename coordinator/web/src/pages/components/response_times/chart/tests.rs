@@ -112,6 +112,21 @@ fn an_axis_of_days_ends_with_today() {
 }
 
 #[test]
+fn only_a_short_axis_has_seconds() {
+    for (minutes, second_label) in [(5, ">10:16:15<"), (19, ">10:05:45<"), (20, ">10:05<")] {
+        let from = now() - Duration::from_mins(minutes);
+        let span = SteppedSpan {
+            from,
+            to: now(),
+            step: Duration::from_secs(10),
+            results_from: from,
+        };
+        let part = Chart::new(span, HOUR, &[], &Points::new(), &[], String::new());
+        assert!(part.axis[1].contains(second_label), "{:?}", part.axis);
+    }
+}
+
+#[test]
 fn a_chart_with_values_is_focusable_and_announces_the_newest() {
     let (quarter, regions) = (LATELY[3], regions(2));
     let point = |at: Time| ((regions[0].0.clone(), at), summary(&[84], 0));
