@@ -183,7 +183,8 @@ impl PageData {
             .incidents_behind(Some(id), None, false, INCIDENTS_SHOWN)
             .await?;
         // This takes the directory's lock too.
-        let uptime = uptime::figures(ctx.uptime_lately(&[id]).get(&id));
+        let uptimes = ctx.uptime_lately(&[id]);
+        let uptime = uptime::figures(uptimes.get(&id), heartbeat.created_at, ctx.now());
         let directory = ctx.resources();
         let incidents = incidents
             .iter()

@@ -30,6 +30,11 @@ impl HtmlTime {
         Self { at, class: "dated" }
     }
 
+    /// Shown as a date.
+    pub(crate) const fn day(at: Time) -> Self {
+        Self { at, class: "day" }
+    }
+
     /// Shown as how long ago it was.
     pub(crate) const fn ago(at: Time) -> Self {
         Self { at, class: "ago" }
@@ -80,24 +85,16 @@ impl fmt::Display for HtmlTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let iso = self.at.to_rfc3339();
         let text = iso.get(..19).unwrap_or(&iso).replace('T', " ");
-        match self.class {
-            "clock" => {
-                let clock = iso.get(11..16).unwrap_or_default();
-                write!(f, "<time datetime=\"{iso}\" class=\"clock\">{clock}</time>")
-            }
-            "seconds" => {
-                let clock = iso.get(11..19).unwrap_or_default();
-                write!(
-                    f,
-                    "<time datetime=\"{iso}\" class=\"seconds\">{clock}</time>"
-                )
-            }
-            "" => write!(f, "<time datetime=\"{iso}\">{text} UTC</time>"),
-            class => {
-                let head = format_args!("<time datetime=\"{iso}\" class=\"{class}\">");
-                write!(f, "{head}{text} UTC</time>")
-            }
-        }
+        let (shown, zone) = match self.class {
+            "" => return write!(f, "<time datetime=\"{iso}\">{text} UTC</time>"),
+            "clock" => (text.get(11..16), ""),
+            "seconds" => (text.get(11..), ""),
+            "day" => (text.get(..10), ""),
+            _ => (Some(text.as_str()), " UTC"),
+        };
+        let (class, shown) = (self.class, shown.unwrap_or_default());
+        let head = format_args!("<time datetime=\"{iso}\" class=\"{class}\">");
+        write!(f, "{head}{shown}{zone}</time>")
     }
 }
 

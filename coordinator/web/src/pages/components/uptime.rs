@@ -1,11 +1,12 @@
-//! Uptime figures for pages: every period on detail pages, and one period in lists.
+//! Uptime figures for pages: the completed periods on detail pages, and one period in lists.
 
 use std::time::Duration;
 
 use vigilmon_api::api::UptimeLately;
+use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{LATELY, Percent, Uptime};
 
-use super::format::format_duration;
+use super::format::{HtmlTime, format_duration};
 
 /// The labels of the periods in [`LATELY`].
 pub(crate) const PERIOD_LABELS: [&str; LATELY.len()] = ["24 hours", "7 days", "30 days", "90 days"];
@@ -16,6 +17,8 @@ const NONE: &str = "–";
 
 pub(crate) struct Figure {
     pub(crate) span: &'static str,
+    /// The creation time, which replaces `span` if the period starts before it.
+    pub(crate) since: Option<HtmlTime>,
     pub(crate) uptime: String,
     /// The observed share of the period, if it is below 100%.
     pub(crate) observed: Option<Percent>,
@@ -27,6 +30,7 @@ impl Figure {
     fn of((span, uptime): (&'static str, &Uptime)) -> Self {
         Self {
             span,
+            since: None,
             uptime: format_uptime(uptime),
             observed: uptime.coverage().filter(|share| *share < Percent::ALL),
             maintenance: maintenance(uptime.maintenance),
@@ -48,7 +52,21 @@ impl Figure {
     }
 }
 
-pub(crate) fn figures(uptimes: Option<&UptimeLately>) -> Vec<Figure> {
+/// The periods that a monitor or heartbeat has completed. The others would all have the same value,
+/// so one figure since its creation replaces them.
+pub(crate) fn figures(uptimes: Option<&UptimeLately>, created_at: Time, now: Time) -> Vec<Figure> {
+    let is_completed = |(_, length): &&(&str, Duration)| *length <= now.since(created_at);
+    let completed = LATELY.iter().filter(is_completed).count();
+    let mut figures = all_periods(uptimes).into_iter();
+    let mut shown: Vec<Figure> = figures.by_ref().take(completed).collect();
+    shown.extend(figures.next_back().map(|longest| Figure {
+        since: Some(HtmlTime::day(created_at)),
+        ..longest
+    }));
+    shown
+}
+
+fn all_periods(uptimes: Option<&UptimeLately>) -> Vec<Figure> {
     let uptimes = uptimes.into_iter().flatten();
     PERIOD_LABELS
         .into_iter()
@@ -66,7 +84,7 @@ pub(crate) struct UptimeCell {
 
 impl UptimeCell {
     pub(crate) fn of(uptimes: Option<&UptimeLately>) -> Self {
-        let figures = figures(uptimes);
+        let figures = all_periods(uptimes);
         let all = figures
             .iter()
             .map(|one| format!("{}: {}{}", one.span, one.uptime, one.note()));
@@ -96,14 +114,12 @@ pub(crate) fn percentage(share: Option<Percent>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use vigilmon_common::time::Time;
-    use vigilmon_common::uptime::Span;
+    use vigilmon_common::uptime::{DAY, Span};
 
     use super::*;
 
-    #[test]
-    fn a_list_shows_thirty_days_and_all_periods_in_the_tooltip() {
-        let uptimes = LATELY.map(|(_, span)| Uptime {
+    fn uptimes() -> UptimeLately {
+        LATELY.map(|(_, span)| Uptime {
             span: Span {
                 from: Time::EPOCH,
                 to: Time::EPOCH + span,
@@ -112,8 +128,30 @@ mod tests {
             down: Duration::from_hours(1),
             maintenance: Duration::ZERO,
             outages: 1,
-        });
-        let listed = UptimeCell::of(Some(&uptimes));
+        })
+    }
+
+    #[test]
+    fn one_figure_replaces_the_periods_that_are_not_completed() {
+        for (age, expected) in [
+            (Duration::from_mins(1), "since 99.90%"),
+            (DAY, "24 hours 95.83%, since 99.90%"),
+            (DAY * 2, "24 hours 95.83%, since 99.90%"),
+            (
+                DAY * 100,
+                "24 hours 95.83%, 7 days 99.40%, 30 days 99.86%, 90 days 99.90%",
+            ),
+        ] {
+            let text =
+                |it: &Figure| format!("{} {}", it.since.map_or(it.span, |_| "since"), it.uptime);
+            let shown = figures(Some(&uptimes()), Time::EPOCH, Time::EPOCH + age);
+            assert_eq!(Vec::from_iter(shown.iter().map(text)).join(", "), expected);
+        }
+    }
+
+    #[test]
+    fn a_list_shows_thirty_days_and_all_periods_in_the_tooltip() {
+        let listed = UptimeCell::of(Some(&uptimes()));
         assert_eq!(listed.uptime, "99.86%");
         assert_eq!(
             listed.title,

@@ -298,7 +298,7 @@ async fn build_page(
         revocation,
         detection: detection_time(spec, &view).map(duration::format),
         labels: labels.collect(),
-        uptime: uptime::figures(uptimes.get(&monitor.id)),
+        uptime: uptime::figures(uptimes.get(&monitor.id), monitor.created_at, now),
         regions: regions(&view, &results, &directory, now),
         response_times,
         checks: results.len(),
