@@ -1,7 +1,11 @@
-//! The monitor and incident pages with seven regions and with one, in a real browser.
+//! The monitor and incident pages with one, three and seven regions, in a real browser.
 
+use std::time::Duration;
+
+use vigilmon_tests::agent::Agent;
 use vigilmon_tests::background;
 use vigilmon_tests::browser::Browser;
+use vigilmon_tests::command_line::ok;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
@@ -48,7 +52,7 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
         &browser,
         "document.querySelector('.trend .plot').getBoundingClientRect().bottom <= 800",
     );
-    assert!(browser.text(".figures").contains("Detection time"));
+    assert!(browser.text(".facts").contains("Detection time"));
     assert!(browser.text(".facts .wide").contains("set failures to 3"));
     assert_eq!(browser.text(".description"), "Takes orders");
     browser.press(".trend .plot");
@@ -89,6 +93,105 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
     );
     assert_eq!(browser.text(".description"), "Takes orders");
     assert_responsive_and_accessible(&browser, "the incident page");
+    assert_eq!(browser.errors(), [""; 0]);
+}
+
+#[test]
+fn three_regions_are_rows_with_their_votes_and_leave_room_for_the_incidents() {
+    let (up, site) = (Up::start(&Options::coordinator()), Target::start());
+    let mut agents = ["ap", "eu", "us"].map(|region| Agent::start(&up, region));
+    let (cli, url) = (up.cli(), site.url());
+    ok(&cli, &format!("channel add ops --webhook {url}"));
+    site.behave(Behaviour::status(503));
+    let add = format!("monitor add shop --http {url} --every 1s --timeout 1s");
+    ok(&cli, &add);
+    let browser = Browser::start();
+    browser.set_time_zone("Asia/Kolkata");
+    sign_in(&up, &browser, &[]);
+    browser.resize(1280, 800);
+    browser.open(&up.url("/monitors/shop"));
+    wait_for_text(&browser, ".incidents", "503 Service Unavailable");
+    site.behave(Behaviour::healthy());
+    let count = |selector: &str| format!("document.querySelectorAll('{selector}').length");
+    wait_for(&browser, &format!("{} == 3", count(".regions > .up")));
+    let first_row = "document.querySelector('.incidents > .resolved')?.getBoundingClientRect()";
+    wait_for(&browser, &format!("{first_row}.bottom + scrollY <= 900"));
+    assert_eq!(browser.text(".lead .reason"), "");
+    assert_eq!(browser.eval(&count(".regions .pill")), 0);
+    assert_eq!(browser.text(".regions .unseen"), "up");
+    assert_eq!(browser.eval(&count(".figures .uptime")), 1);
+    assert!(browser.text(".uptime dt").starts_with("Uptime since "));
+    assert!(!browser.text("#timings").contains("first byte"));
+    browser.press("#timings summary");
+    assert_eq!(browser.text("#timings").matches("first byte").count(), 3);
+
+    // Each label is a local time with seconds, such as 14:05:30.
+    let label_lengths = || Vec::from_iter(browser.text(".axis").lines().map(str::len));
+    assert_eq!(label_lengths(), [8; 5]);
+    browser.resize(390, 800);
+    assert_eq!(label_lengths(), [8; 3]);
+
+    site.behave_in("eu", Behaviour::status(502));
+    wait_for_text(&browser, ".regions > .down", "502 Bad Gateway");
+    assert_eq!(browser.text(".regions > .down .pill"), "Down");
+    agents[2].process().kill();
+    // The last vote remains valid for a while.
+    wait::until_true("the region has no vote", WAIT_TIMEOUT * 2, || {
+        browser.text(".regions > .none .pill") == "None"
+    });
+    assert_ne!(browser.text(".regions > .none .said"), "");
+    assert_eq!(
+        browser.eval("document.getElementById('timings').open"),
+        true
+    );
+    assert_responsive_and_accessible(&browser, "a failing and a lost region");
+
+    // The monitor is younger than the 30 minutes that precede an incident in its chart.
+    let incident = browser.eval("document.querySelector('.incidents .resolved a').href");
+    browser.open(incident.as_str().unwrap());
+    let link = browser.eval("document.getElementById('monitor-period').search");
+    let created = cli.json(&["monitor", "show", "shop"])["created_at"].clone();
+    let from = format!("Date.parse(new URLSearchParams({link}).get('from'))");
+    assert_eq!(browser.eval(&format!("{from} - Date.parse({created})")), 0);
+    assert_eq!(browser.errors(), [""; 0]);
+}
+
+#[test]
+fn slow_checks_share_a_row_and_do_not_hide_other_failures() {
+    let up = Up::start(&Options::new().args(&["--regions", "local"]));
+    let (cli, site) = (up.cli(), Target::start());
+    let options = "--every 2s --degraded-latency 100ms --down-after 10m";
+    site.behave(Behaviour::status(520));
+    ok(
+        &cli,
+        &format!("monitor add shop --http {} {options}", site.url()),
+    );
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    browser.open(&up.url("/monitors/shop"));
+    wait_for_text(&browser, ".failures", "520");
+    site.behave(Behaviour::status(521));
+    wait_for_text(&browser, ".failures", "521");
+    let respond_after = |millis: u64| {
+        site.behave(Behaviour {
+            after: Duration::from_millis(millis),
+            ..Behaviour::healthy()
+        });
+        site.wait_for_hits(&["local"], 1, WAIT_TIMEOUT);
+    };
+    respond_after(110);
+    wait_for_text(&browser, ".failures", "exceeding 100ms");
+    let row = browser.eval("document.querySelector('.failures .degraded').id");
+    (1..10).for_each(|n| respond_after(110 + n * 20));
+    respond_after(1100);
+    wait_for_text(&browser, ".failures strong", " s, exceeding 100ms");
+    let rows = "[...document.querySelectorAll('.failures > li')]";
+    assert_eq!(
+        browser.eval(&format!("{rows}.map(it => it.className).join()")),
+        "degraded,down,down"
+    );
+    assert_eq!(browser.eval(&format!("{rows}[0].id")), row);
+    assert!(browser.text("#timings").contains("first byte"));
     assert_eq!(browser.errors(), [""; 0]);
 }
 
@@ -221,6 +324,8 @@ fn a_missed_ping_is_in_local_time_and_pages_show_the_next_maintenance() {
         wait_for(&browser, &format!("!/since [0-9 :-]+UTC/.test({text})"));
     };
     assert_local("#summary .reason");
+    assert!(browser.text(".uptime").starts_with("Uptime since "));
+    assert!(!browser.text(".uptime").contains("days"));
     wait_for_text(&browser, ".lead", "View incident");
     let incident = browser.eval("document.querySelector('.lead a').href");
     browser.open(incident.as_str().unwrap());

@@ -11,7 +11,7 @@ fn between<'a>(page: &'a str, start: &str, end: &str) -> &'a str {
 
 /// The heading and the rows of the period's failures.
 fn failures(page: &str) -> &str {
-    between(page, "<h2 id=\"failures\">", "Incidents in this period")
+    between(page, "<h2 id=\"failures\">", "<h2>Configuration")
 }
 
 /// The path to which the legend's count of failed checks links.

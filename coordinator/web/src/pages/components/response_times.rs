@@ -14,7 +14,7 @@ use vigilmon_common::incident::context::monitor_of;
 use vigilmon_common::incident::{Incident, IncidentFilter};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
-use vigilmon_common::response_times::{HOUR, Points, SteppedSpan};
+use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::uptime::{DAY, LATELY};
 
 use self::cache::Cache;
@@ -60,8 +60,6 @@ impl ChartSection {
 #[derive(Clone)]
 struct Card {
     html: Arc<str>,
-    /// Describes the values, after the heading.
-    subtitle: String,
     /// Can be wider than the requested period.
     span: SteppedSpan,
     lists: Option<Arc<PeriodLists>>,
@@ -235,16 +233,8 @@ async fn render(
     let html = chart
         .render()
         .map_err(|e| ApiError::Internal(e.to_string()))?;
-    let statistic = if regions.len() > 1 { "median " } else { "" };
-    let resolution = match span.step {
-        HOUR => ", by hour",
-        // A UTC day has no local equivalent.
-        DAY => ", by UTC day",
-        _ => "",
-    };
     Ok(Card {
         html: html.into(),
-        subtitle: format!("{statistic}of successful checks{resolution}"),
         span,
         lists: lists.map(Arc::new),
     })

@@ -1,4 +1,4 @@
-//! The monitor page: status, history, response times, regions, recent failures and incidents.
+//! The monitor page: status, history, response times, regions, incidents and recent failures.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -183,6 +183,12 @@ struct MonitorPage {
     incidents: Vec<IncidentRow>,
 }
 
+impl MonitorPage {
+    fn has_timings(&self) -> bool {
+        self.regions.iter().any(|it| it.timing.is_some())
+    }
+}
+
 /// The page of a monitor, by id or name.
 pub(crate) async fn page(
     State(pages): State<Pages>,
@@ -338,10 +344,11 @@ fn why(view: &View, results: &[RegionResult], directory: &Resources) -> String {
             false => failures,
         };
     }
+    let is_unanimous = view.regions.iter().all(|it| vote(it.standing) == "up");
     match (view.status, view.reason.is_empty()) {
         (_, false) => with_notes(split_notes(&view.reason).0, status_reason(view)),
         (Status::Paused, true) => "checks are paused until you resume the monitor".to_owned(),
-        (_, true) if !has_quorum => String::new(),
+        (_, true) if !has_quorum || is_unanimous => String::new(),
         (_, true) => format!("no region votes down; quorum is {}", view.required),
     }
 }

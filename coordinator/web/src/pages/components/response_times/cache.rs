@@ -62,7 +62,6 @@ mod tests {
         for n in 0..=64 {
             let card = Card {
                 html: "".into(),
-                subtitle: String::new(),
                 span: SteppedSpan::last(HOUR, Time::from_secs(86_400)),
                 lists: None,
             };

@@ -65,6 +65,8 @@ pub(super) struct Chart {
     /// The width of a point's hover area.
     column: i64,
     series: Vec<Series>,
+    /// Such as `, by hour`. Empty for shorter steps.
+    resolution: &'static str,
     /// SVG path data.
     outages: String,
     /// SVG path data that includes `outages`. Empty if it adds nothing to them.
@@ -157,6 +159,12 @@ impl Chart {
             axis: drawing.axis(),
             column: drawing.x(span.from + span.step).max(1),
             series: regions.iter().enumerate().map(series).collect(),
+            resolution: match span.step {
+                HOUR => ", by hour",
+                // A UTC day has no local equivalent.
+                DAY => ", by UTC day",
+                _ => "",
+            },
             outages,
             regional_outages,
             failure_marks: failed.points.iter().map(mark).collect(),
