@@ -94,6 +94,7 @@ pub(crate) fn router_with_gateway(
             ack_links,
             site.feed_access(),
             Arc::clone(&site.public_url),
+            demo.is_some(),
         ))
         .merge(status::router(site.status_pages.clone()));
     let guarded = match demo {

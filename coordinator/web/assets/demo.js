@@ -131,7 +131,8 @@ function showMessage(element, message) {
 function verdict(monitors) {
   const count = (status) => monitors.filter((monitor) => monitor.status === status).length;
   const of = (number) => `${number} of ${counted(monitors.length, "monitor")}`;
-  if (count("down")) return ["down", count("down") === monitors.length ? "All monitors are down" : `${of(count("down"))} down`];
+  // The dashboard has more monitors, which stay up.
+  if (count("down")) return ["down", `${counted(count("down"), "monitor")} ${count("down") === 1 ? "is" : "are"} down`];
   const partly = monitors.filter((monitor) => monitor.regions.some((region) => region.vote === "down")).length;
   if (partly) return ["degraded", `${of(partly)} failing in some regions`];
   if (count("degraded")) return ["degraded", `${of(count("degraded"))} degraded`];
@@ -145,8 +146,10 @@ let one = "";
 
 function site(state) {
   if (state.broken) return "The site is broken.";
-  if (state.broken_in.length) return `The site is broken for ${state.broken_in.join(", ")} only.`;
-  return "The site is healthy.";
+  if (!state.broken_in.length) return "The site is healthy.";
+  const where = `The site is broken for ${state.broken_in.join(", ")} only.`;
+  const lacksQuorum = state.broken_in.length === 1 && state.monitors.every((monitor) => monitor.required > 1);
+  return lacksQuorum ? `${where} One region is not a quorum, so this is not an outage.` : where;
 }
 let isRequestPending = false;
 

@@ -98,6 +98,8 @@ pub(crate) struct Pages {
     alert_problems: AlertProblems,
     /// A random ID that changes with each restart.
     boot_id: Arc<str>,
+    /// Whether the routes of [`crate::demo_page`] are served too.
+    is_demo: bool,
 }
 
 impl Pages {
@@ -113,6 +115,7 @@ pub fn router(
     ack_links: AckAccess,
     feeds: FeedAccess,
     public_url: Arc<Url>,
+    is_demo: bool,
 ) -> Router {
     let reserved_names = oidc.as_ref().map(OidcAccess::join_projects);
     let pages = Pages {
@@ -129,6 +132,7 @@ pub fn router(
         alert_problems: AlertProblems::default(),
         join_tokens: agents::JoinTokens::default(),
         boot_id: format!("{:x}", random::number()).into(),
+        is_demo,
     };
     let same_origin = middleware::from_fn_with_state(pages.clone(), guard::same_origin);
     // Fallbacks change nothing, so they are added after the guard.
@@ -234,6 +238,8 @@ struct Frame {
     has_account: bool,
     /// Whether the user can create the installation's first account.
     offers_setup: bool,
+    /// Whether the page has the buttons that break and fix the demo site.
+    has_demo_bar: bool,
     /// The projects that the user can switch to.
     projects: switcher::ProjectList,
     /// The number of open incidents.
@@ -255,6 +261,7 @@ impl Frame {
         Self {
             root: pages.base.clone(),
             base: pages.base.link(&project.dashboard_path()),
+            has_demo_bar: pages.is_demo && project.id.is_default() && nav_item != "wall",
             project,
             title: title.to_owned(),
             nav_item,

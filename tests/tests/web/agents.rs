@@ -1,11 +1,11 @@
-//! Adding and revoking an agent, the demo page, diagnostics and the 404 page in a browser.
+//! Adding and revoking an agent, diagnostics and the 404 page in a browser.
 
 use vigilmon_tests::browser::Browser;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::programs;
 use vigilmon_tests::up::{Options, Up};
 
-use crate::dashboard::{assert_responsive_and_accessible, sign_in, wait_for, wait_for_text};
+use crate::dashboard::{assert_responsive_and_accessible, sign_in, wait_for_text};
 
 #[test]
 fn a_live_update_confirms_a_new_agent_and_keeps_the_commands() {
@@ -59,27 +59,4 @@ fn a_live_update_confirms_a_new_agent_and_keeps_the_commands() {
     browser.open(&up.url("/nope"));
     assert_eq!(browser.text("h1"), "Page not found");
     assert_responsive_and_accessible(&browser, "the 404 page");
-}
-
-#[test]
-fn the_demo_shows_notifications_next_to_its_buttons_and_opens_the_dashboard() {
-    let up = Up::start(&Options::new().args(&["--demo"]));
-    let browser = Browser::start();
-    browser.show_as(1280, false);
-    // The offset is not a whole hour, and there is no daylight saving time.
-    browser.set_time_zone("Asia/Kolkata");
-    browser.open(&up.url("/demo"));
-    wait_for_text(&browser, "#verdict", "All monitors are up");
-    browser.press("#break");
-    wait_for_text(&browser, "#inbox", "DOWN: ");
-    wait_for_text(&browser, "#inbox", "View incident");
-    let is_visible = "document.querySelector('#inbox li').getBoundingClientRect().bottom <= 800";
-    assert_eq!(browser.eval(is_visible), true);
-    browser.eval("document.querySelector('#incidents a').click()");
-    wait_for(&browser, "location.pathname.startsWith('/incidents/')");
-
-    browser.open(&up.url("/monitors/demo-api?span=7d"));
-    wait_for_text(&browser, ".trend output", ":30");
-    assert!(!browser.text(".trend output").contains("UTC"));
-    assert_eq!(browser.errors(), [""; 0]);
 }

@@ -92,7 +92,7 @@ fn assert_live_status_changes(fixture: &ProxyFixture, browser: &Browser) {
         verdict_is("All monitors are up")
     });
     browser.eval("window.same = true");
-    fixture.up.cli().ok(&["demo", "break"]);
+    browser.press("#demo-break");
     let down = || {
         let rows = fixture.up.cli().rows(&["monitor", "list"]);
         rows.iter().filter(|row| row["status"] == "down").count()
@@ -109,7 +109,7 @@ fn assert_live_status_changes(fixture: &ProxyFixture, browser: &Browser) {
     assert!(link.starts_with(&fixture.url("/incidents/")), "{link}");
     let shown = get(&fixture.url("/demo/state")).unwrap().body;
     assert!(shown.contains(&fixture.url("/incidents/")), "{shown}");
-    fixture.up.cli().ok(&["demo", "fix"]);
+    browser.press("#demo-fix");
     wait::until_true("the open page shows the recovery", WAIT_TIMEOUT, || {
         verdict_is("All monitors are up")
     });

@@ -10,6 +10,7 @@ mod bulk_and_wall;
 mod changes;
 mod confirmations;
 mod dashboard;
+mod demo;
 mod first_run;
 mod forms;
 mod heartbeats;

@@ -66,6 +66,7 @@ impl Dashboard {
             AckAccess::new(engine.clone(), key()),
             FeedAccess::new(engine.clone(), key()),
             Arc::new("http://localhost".parse().unwrap()),
+            false,
         );
         Self {
             monitor: monitor.unwrap(),

@@ -127,3 +127,24 @@ fn only_the_demo_page_on_this_machine_signs_in_without_a_credential() {
     assert_eq!(visitor.post(PATH, &[]).location(), Some("/sign-in"));
     assert_eq!(visitor.cookie_header(), "");
 }
+
+#[test]
+fn only_the_default_project_of_a_demo_has_the_demo_bar() {
+    let has_bar = |up: &Up, path: &str| {
+        let page = Visitor::operator(up).get(path).expect(200).body;
+        ["<aside id=\"demo\"", "demo-bar.js"].map(|part| page.contains(part))
+    };
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    run(&up.cli(), "project add acme");
+    for (path, expected) in [
+        ("/", true),
+        ("/heartbeats/demo-job", true),
+        ("/settings/server", true),
+        ("/wall", false),
+        ("/projects/acme/", false),
+    ] {
+        assert_eq!(has_bar(&up, path), [expected; 2], "{path}");
+    }
+    let plain = Up::start(&Options::coordinator());
+    assert_eq!(has_bar(&plain, "/"), [false; 2]);
+}

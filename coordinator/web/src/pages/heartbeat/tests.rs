@@ -105,6 +105,7 @@ pub(super) fn frame(may_act: bool) -> Frame {
         is_operator: false,
         has_account: false,
         offers_setup: false,
+        has_demo_bar: false,
         projects: Default::default(),
         open: 0,
         heartbeats: [1, 0, 0, 1, 0],
