@@ -53,8 +53,9 @@ impl Incident {
             from,
             to: to.unwrap_or(jump.from),
         });
-        let earlier = self.latest.jumps.take().into_iter();
-        let mut outages: Vec<Span> = earlier.flat_map(|it| it.outages).chain(recent).collect();
+        // The previous jump stays in place, because `resume` needs it to date the transitions.
+        let earlier = self.latest.jumps.iter().flat_map(|it| it.outages.clone());
+        let mut outages: Vec<Span> = earlier.chain(recent).collect();
         for outage in &mut outages {
             // A restart ends an outage with its minute. The clock has returned within that minute.
             if outage.from < jump.to && outage.to.since(jump.to) <= MARK_EVERY {
@@ -75,10 +76,15 @@ impl Incident {
         jump: Option<ClockJump>,
         now: Time,
     ) -> bool {
-        match (&mut self.latest.jumps, jump) {
+        match (&self.latest.jumps, jump) {
             // The previous start split the incident, but failed before it stored its own time.
             (Some(jumps), _) if jumps.left_at == recorded_until => {
-                jumps.resumed_at = jump.map_or(now, |it| it.to);
+                let repeated = ClockJump {
+                    steady_since: recorded_until,
+                    from: recorded_until,
+                    to: jump.map_or(now, |it| it.to),
+                };
+                self.resume(jumps.outages.clone(), jumps.seq, repeated);
             }
             (_, Some(jump)) => self.split_at(jump),
             (_, None) => return false,

@@ -74,6 +74,22 @@ fn a_start_that_is_repeated_splits_an_incident_once() {
 }
 
 #[test]
+fn a_relapse_after_the_clock_was_set_back_stays_due_across_further_jumps() {
+    let mut incident = opened(Scope::Global, 9000);
+    incident.split_at(jump(9010, 100));
+    incident.up_spans.begin(at(110));
+    incident.up_spans.relapse(at(300));
+    assert_eq!(incident.unreported_until(), Some(at(900)));
+    // The coordinator is down for some minutes, and its first start fails.
+    for start in [600, 700] {
+        incident.split_at_start(at(360), Some(jump(360, start)), at(start));
+        assert_eq!(incident.unreported_until(), Some(at(start + 600)));
+    }
+    incident.split_at(jump(800, 50));
+    assert_eq!(incident.unreported_until(), Some(at(650)));
+}
+
+#[test]
 fn an_exclusion_omits_the_time_that_a_jump_skipped() {
     let mut incident = opened(Scope::Global, 100);
     incident.split_at(jump(110, 9000));
