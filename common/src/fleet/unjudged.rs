@@ -268,6 +268,7 @@ struct MissingVerdict {
     /// if its agent reconnects and has not yet repeated the reason.
     listed_at: Option<Time>,
     hold: hold::Hold,
+    recovery: hold::Hold,
 }
 
 impl Watch {
@@ -300,12 +301,14 @@ impl Watch {
             since,
             listed_at,
             hold,
+            recovery,
         } in lacking.values_mut()
         {
             for at in [since]
                 .into_iter()
                 .chain(listed_at)
                 .chain(&mut hold.released_at)
+                .chain(&mut recovery.released_at)
             {
                 *at = at.moved(by_millis);
             }
@@ -349,6 +352,7 @@ impl Watch {
                 since: now,
                 listed_at: None,
                 hold: hold::Hold::default(),
+                recovery: hold::Hold::default(),
             };
             let lacking = self.lacking.entry(monitor).or_insert(fresh);
             let report_at = lacking.since + entry.told_after;
@@ -365,6 +369,17 @@ impl Watch {
     pub fn hold(&mut self, id: MonitorId, holder: Option<hold::Holder>, now: Time) -> hold::Next {
         let lacking = self.lacking.get_mut(&id);
         lacking.map_or(hold::Next::Wait, |it| it.hold.advance(holder, now))
+    }
+
+    /// Like [`Self::hold`], for the report that a region still passes. `is_down` means that none does, and that the
+    /// monitor's own incident has alerted. The first pass after that can precede the recovery of the other regions.
+    #[doc(hidden)]
+    pub fn hold_recovery(&mut self, id: MonitorId, is_down: bool, now: Time) -> hold::Next {
+        let (lacking, holder) = (
+            self.lacking.get_mut(&id),
+            is_down.then_some(hold::Holder::Report),
+        );
+        lacking.map_or(hold::Next::Wait, |it| it.recovery.advance(holder, now))
     }
 
     /// Whether a region still passes a monitor that was passed to [`Self::due`]. `None` while only earlier passes

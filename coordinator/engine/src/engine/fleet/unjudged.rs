@@ -147,17 +147,25 @@ impl ProjectFleet<'_> {
                     (ancestors.covers(context, &monitor, times, now)).then_some(Holder::Ancestor)
                 }
             };
-            let still_passes = match watch.hold(id, holder, now) {
-                Next::Report if entry.is_overdue() => Some(false),
-                Next::Report => watch.still_passes(id, &monitor.spec, view, now),
+            let own = view.incident.and_then(|id| self.project.incidents.get(id));
+            let has_alerted = own.is_some_and(|it| it.reports_outage(now));
+            let still_passes = match entry.is_overdue() {
+                true => Some(false),
+                false => watch.still_passes(id, &monitor.spec, view, now),
+            };
+            let recovery = watch.hold_recovery(id, has_alerted && still_passes == Some(false), now);
+            let next = match watch.hold(id, holder, now) {
+                Next::Report if still_passes == Some(true) => recovery,
+                next => next,
+            };
+            let still_passes = match next {
+                Next::Report => still_passes,
                 Next::Check => {
                     rechecks.push(id);
                     None
                 }
                 Next::Wait => None,
             };
-            let own = view.incident.and_then(|id| self.project.incidents.get(id));
-            let has_alerted = own.is_some_and(|it| it.reports_outage(now));
             if let Some(still_passes) = still_passes.filter(|passes| *passes || !has_alerted) {
                 let group = groups
                     .entry((!still_passes).then_some(audience))

@@ -212,3 +212,27 @@ async fn the_audience_is_notified_only_if_no_region_still_passes() {
         world.fixture.stop().await;
     }
 }
+
+#[tokio::test]
+async fn the_regions_of_a_monitor_that_has_alerted_get_a_minute_to_recover_from_a_fault() {
+    let down = Outcome::Down(Reason::new(ReasonCode::TcpRefused, "refused"));
+    let fault = no_resolver(&["db"])("db");
+    for (last, expected) in [(&Outcome::Up, &[][..]), (&fault, &["db"])] {
+        let (mut world, other, _inbox) = with_two_regions().await;
+        for (seconds, in_a, in_b, expected) in [
+            (30, &down, &down, &[][..]),
+            (200, &fault, &fault, &[]),
+            (50, &fault, &Outcome::Up, &[]),
+            (40, last, &Outcome::Up, expected),
+        ] {
+            for _ in 0..seconds / 5 {
+                world
+                    .send("b", other, vec![("db".to_owned(), in_b.clone())])
+                    .await;
+                world.report(5, |_| in_a.clone()).await;
+            }
+            assert_eq!(reports(&world), expected, "{seconds}");
+        }
+        world.fixture.stop().await;
+    }
+}
