@@ -97,6 +97,9 @@ const REGRESSIONS: &[u64] = &[
     8_003_678, // the oracle counted `down_after` from a pass, although the monitor was already unknown
     9_001_560, // the recovery phase ended only one of two equal faults, which the drill found
     10_000_394, // a held opening was released after a widening from global to global
+    10_001_453, // a long restart after the clock was set back lost a relapse
+    10_001_514, // the oracle forgot an incident whose resolution was committed, but not yet published
+    10_001_572, // the first pass after a fault reported a monitor whose own incident had alerted
 ];
 /// The minimum coverage of the default seeds, so that the oracles cannot pass vacuously.
 const HOURS_MIN: f64 = 1000.0;

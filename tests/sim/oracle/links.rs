@@ -44,9 +44,18 @@ fn incident_of(entry: &OutboxEntry) -> Option<IncidentId> {
 }
 
 impl Record {
-    fn digest_received(&mut self, link: DigestLink, entries: &[OutboxEntry]) {
-        let open = self.incidents.values().filter(|it| it.is_open());
-        let failures: BTreeMap<_, _> = open.map(|it| (it.id, failures(it))).collect();
+    fn digest_received(&mut self, engine: &Handle, link: DigestLink, entries: &[OutboxEntry]) {
+        let count = |it: &Incident| match it.is_open() {
+            true => Some(failures(it)),
+            // The engine publishes a resolution only after its commit has returned.
+            false => engine
+                .incident(it.id)
+                .ok()
+                .filter(|it| it.is_open())
+                .map(|it| failures(&it)),
+        };
+        let all = self.incidents.values();
+        let failures = BTreeMap::from_iter(all.filter_map(|it| Some((it.id, count(it)?))));
         let own = entries.iter().filter_map(incident_of);
         let reported = own.filter(|id| failures.get(id) == Some(&1)).collect();
         self.digests.push(Digest {
@@ -70,7 +79,7 @@ pub(crate) async fn attempted(
         at: sim.wall(),
     };
     if has_arrived && entries.len() > 1 {
-        sim.record().digest_received(link, entries);
+        sim.record().digest_received(engine, link, entries);
     }
     for id in entries.iter().filter_map(incident_of) {
         sim.record()
