@@ -17,6 +17,20 @@
 //!
 //! [`backstop`] bounds the time for which these rules can leave an outage unreported.
 //!
+//! # Modules
+//! | Role | Modules |
+//! |---|---|
+//! | Inputs | `interface`, `summary`, `replay`, `saved`, `manual`, `clock` |
+//! | Settings | `rules`, `constants`, `facts` |
+//! | Votes | `voter`, `region`, `handover`, `inconclusive`, `declined`, `local_name`, `built_in`, `outvoted` |
+//! | Transitions | `evaluate`, `scope`, `spread`, `pending`, `crash_loop`, `flapping`, `missing_votes` |
+//! | Contents of an incident | `times`, `evidence`, `current`, `snapshot`, `last_pass` |
+//! | Requested checks | `rounds`, `verification` |
+//! | Silent outages | `backstop` |
+//! | Warnings | `warnings`, `expiry`, `partial`, `intermittent`, `addresses` |
+//! | Stored state | `durable` |
+//! | Views | `view`, `readings`, `remarks`, `issues`, `advice` |
+//!
 //! Storing results, check budgets, notification routing and decisions that span several monitors
 //! are handled elsewhere.
 

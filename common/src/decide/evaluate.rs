@@ -15,6 +15,7 @@ impl MonitorState {
             return;
         }
         if self.activity == Activity::Active {
+            // Count the votes. `update_pending` discounts those that must still wait for `down_after`.
             let window = self.rules.window();
             self.supersede_absent(now);
             self.voters
@@ -23,6 +24,7 @@ impl MonitorState {
             self.count_votes(now);
             self.update_region_history(now);
             self.update_pending(now);
+            // Update the open incident, and apply all transitions that the votes allow.
             self.update_reason(now);
             self.note_down(now);
             self.request_due_checks(now, effects);
@@ -33,13 +35,16 @@ impl MonitorState {
             }
             self.note_lasting_passes();
             self.notify_relapse(now, effects);
+            // A transition can end the wait for `down_after`, or allow a new one.
             self.update_pending(now);
+            // Request the checks that the next decision needs, and detect a silent outage.
             self.request_deadline_checks(now, effects);
             self.request_missing_votes(now, effects);
             self.request_retries(now, effects);
             self.update_backstop(now, effects);
             self.update_snapshot(now);
         }
+        // Publish the result, and schedule the next evaluation.
         self.outvoted = self.find_outvoted();
         self.update_status(now, effects);
         self.update_warnings(now, effects);
