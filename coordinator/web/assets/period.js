@@ -1,14 +1,11 @@
 // @ts-check
 // Selects the period of the response time chart, with a form in local time or by dragging the mouse.
 
-import { inputValue } from "./times.js";
+import { inputValue, rfc3339 } from "./times.js";
 
 // A shorter movement is a click.
 const DRAG_MIN = 8;
 const SECOND = 1000;
-
-/** @param {number | string} time */
-const rfc3339 = (time) => new Date(time).toISOString().replace(".000", "");
 
 // The server renders UTC. After Back, the form again has the times of its page, and not those that were submitted.
 for (const input of /** @type {NodeListOf<HTMLInputElement>} */ (document.querySelectorAll("#period input"))) {

@@ -39,6 +39,9 @@ const dated = (time) => local(time, true, true);
 // The value of a `datetime-local` input for this time.
 export const inputValue = (time) => new Date(time - time.getTimezoneOffset() * 60000).toISOString().slice(0, 16);
 
+// A time in UTC, from milliseconds or from the value of a `datetime-local` input.
+export const rfc3339 = (time) => new Date(time).toISOString().replace(".000", "");
+
 // Localizes all times within `root`.
 export function localize(root) {
   for (const element of root.querySelectorAll("time[datetime]")) {

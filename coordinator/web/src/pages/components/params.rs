@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use url::form_urlencoded;
+use vigilmon_common::time::Time;
 
 /// The parameters that are not blank, trimmed. Unlike `Query`, this accepts every query string.
 pub(crate) struct Params(Vec<(String, String)>);
@@ -44,6 +45,18 @@ impl Params {
     pub(crate) fn label_text(&self) -> String {
         self.all("label").collect::<Vec<_>>().join(", ")
     }
+}
+
+/// Parses the time of a `datetime-local` input. Without scripts, it has no offset and is in UTC. In a query
+/// string that was typed by hand, the `+` of an offset arrives as a space.
+pub(crate) fn parse_time(text: &str) -> Option<Time> {
+    let with_plus = || {
+        let (time, offset) = text.rsplit_once(' ')?;
+        Time::parse_rfc3339(&format!("{time}+{offset}")).ok()
+    };
+    let in_utc = || Time::parse_rfc3339(&format!("{text}Z")).ok();
+    let parsed = Time::parse_rfc3339(text).ok();
+    parsed.or_else(with_plus).or_else(in_utc)
 }
 
 /// `path` with those parameters that are not empty.

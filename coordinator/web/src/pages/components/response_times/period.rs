@@ -7,7 +7,7 @@ use vigilmon_common::response_times::{HOUR, SteppedSpan};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::LATELY;
 
-use crate::pages::components::params::Params;
+use crate::pages::components::params::{Params, parse_time};
 
 /// The `span` parameter of [`Period::Recent`].
 const RECENT: &str = "recent";
@@ -112,18 +112,6 @@ pub(super) fn form_values(params: &Params, chart_start: Time) -> [String; 2] {
     let to = parse_time(params.one("to")).map(|to| to + (MINUTE - Duration::from_millis(1)));
     let minute = |at: Time| at.to_rfc3339().chars().take(MINUTE_FORMAT.len()).collect();
     [minute(from), to.map_or_else(String::new, minute)]
-}
-
-/// Without scripts, the form submits no offset. In a query string that was typed by hand, the `+` of an
-/// offset arrives as a space.
-fn parse_time(text: &str) -> Option<Time> {
-    let with_plus = || {
-        let (time, offset) = text.rsplit_once(' ')?;
-        Time::parse_rfc3339(&format!("{time}+{offset}")).ok()
-    };
-    let in_utc = || Time::parse_rfc3339(&format!("{text}Z")).ok();
-    let parsed = Time::parse_rfc3339(text).ok();
-    parsed.or_else(with_plus).or_else(in_utc)
 }
 
 fn custom_span((from, to): (Time, Time), interval: Duration, now: Time) -> SteppedSpan {
