@@ -3,8 +3,10 @@
 //! Posts with the same title form one notice, up to and including a `resolved` post. Untitled posts
 //! do the same among themselves. Notices are derived from the remaining posts, so deleting a
 //! resolution reopens its notice, or merges it with the next one of that title.
-//! A follow-up joins its notice by number, and never opens or resolves one.
+//! A follow-up joins its notice by number, and never opens or resolves one. Neither does a backdated
+//! post, which is a resolved notice of its own.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use vigilmon_model::name::composed;
@@ -12,13 +14,17 @@ use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 
 use super::{POSTS_MAX, Post, PostStatus};
+use crate::uptime::Span;
 
 mod affected;
+mod backdated;
 mod correction;
 mod entry_names;
+mod order;
 mod suggestion;
 
 pub use affected::{Affected, Impact, ImpactPeriod, Impacts};
+pub use backdated::EARLIEST_START;
 pub use suggestion::Suggestion;
 
 /// Longest title of a notice, in characters.
@@ -51,6 +57,8 @@ pub struct PostDetails {
     pub is_follow_up: bool,
     /// The last correction of its text or title.
     pub edited_at: Option<Time>,
+    /// The start of the problem if the post is backdated. [`Post::at`] is then its end.
+    pub started_at: Option<Time>,
 }
 
 /// An unvalidated post.
@@ -65,6 +73,8 @@ pub struct PostDraft {
     pub affects: Vec<String>,
     pub down: Vec<String>,
     pub recovered: Vec<String>,
+    /// The start and end of a backdated notice, whose status must be `Resolved`.
+    pub period: Option<Span>,
 }
 
 /// The posts about one problem.
@@ -140,6 +150,7 @@ impl PageDetails {
             let is_follow_up = self.is_follow_up(post.number);
             let existing = match is_follow_up {
                 true => notices.iter().position(|it| self.has_number(it, number)),
+                false if self.is_backdated(post.number) => None,
                 false => open.remove(&key),
             };
             let index = existing.unwrap_or_else(|| {
@@ -162,7 +173,8 @@ impl PageDetails {
                 open.insert(key, index);
             }
         }
-        notices.sort_by_key(|notice| std::cmp::Reverse(notice.latest().number));
+        let times = self.sort_times(posts);
+        notices.sort_by_key(|it| Reverse((times[&it.latest().number], it.latest().number)));
         notices
     }
 
@@ -205,21 +217,7 @@ impl PageDetails {
         if details.is_follow_up {
             self.pin_number(posts, details.notice);
         }
-        self.posts.insert(post.number, details);
-        posts.push(post);
-        // The oldest go first, so a resolution always outlasts the other posts of its notice.
-        let open = self.open_notices(posts);
-        let is_kept = |number: &u64| open.iter().any(|it| it.current.number == *number);
-        let numbers = posts.iter().map(|post| post.number);
-        let removed: Vec<u64> = numbers
-            .filter(|number| !is_kept(number))
-            .take(posts.len().saturating_sub(POSTS_MAX))
-            .collect();
-        for number in &removed {
-            self.pass_on_affected(posts, *number);
-            self.remove(posts, *number);
-        }
-        Ok(removed)
+        self.append(posts, post, details)
     }
 
     /// Removes a post from `posts`. Returns false if it does not exist.
@@ -286,7 +284,7 @@ impl PageDetails {
                 title: notice.title.map(str::to_owned),
                 impacts,
                 is_follow_up,
-                edited_at: None,
+                ..PostDetails::default()
             });
         }
         let open = self.open_notices(posts);

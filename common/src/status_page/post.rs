@@ -16,7 +16,7 @@ pub const TEXT_MAX: usize = 8_000;
 pub struct Post {
     /// Ascending within the page, from 1.
     pub number: u64,
-    /// The publication time.
+    /// The publication time, or the end of the problem that a backdated post reports.
     pub at: Time,
     pub status: PostStatus,
     /// Markdown source; [`parts`](super::parts) finds its URLs.

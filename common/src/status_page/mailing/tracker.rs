@@ -17,7 +17,7 @@ pub struct Observation<'a> {
     pub has_subscribers: bool,
     /// How long an outage must last to be announced.
     pub notify_after: Duration,
-    /// Its posts, oldest first.
+    /// Its posts, oldest first. Those that need no email can be omitted.
     pub posts: &'a [Post],
     /// The status of each entry.
     pub entries: &'a [EntryStatus],

@@ -188,11 +188,13 @@ impl PageDetails {
             let Affected { current, mut ended } = self.affected_by(&notice);
             ended.extend(current.into_iter().map(|(id, it)| (id, it, now)));
             // A report of a past problem lists its entries only in the resolution.
-            let since = notice.current.at;
-            let last = self
-                .impacts(notice.current.number)
-                .iter()
-                .filter(|_| !notice.is_open());
+            let Post { number, at, .. } = *notice.current;
+            // A backdated problem that ended at midnight did not affect the next day.
+            let (since, to) = match self.started_at(number) {
+                Some(start) => (start, at.moved(-1).max(start)),
+                None => (at, at),
+            };
+            let last = self.impacts(number).iter().filter(|_| !notice.is_open());
             ended.extend(last.map(|(id, it)| {
                 (
                     *id,
@@ -200,7 +202,7 @@ impl PageDetails {
                         status: it.status(),
                         since,
                     },
-                    since,
+                    to,
                 )
             }));
             for (id, it, to) in ended.into_iter().filter(|(_, it, _)| it.is_failing()) {

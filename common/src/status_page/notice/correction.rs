@@ -5,6 +5,7 @@ use std::time::Duration;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 
+use super::backdated::require_title;
 use super::{Notice, PageDetails, Post, PostDetails, check_open_titles};
 
 impl PageDetails {
@@ -25,7 +26,8 @@ impl PageDetails {
     /// Changes the title of the notice that contains the post `number`.
     ///
     /// # Errors
-    /// The notice would merge with another, or too many open notices would have a title.
+    /// The notice would merge with another, too many open notices would have a title, or a backdated
+    /// one would have none.
     pub fn correct_title(
         &mut self,
         posts: &[Post],
@@ -48,6 +50,8 @@ impl PageDetails {
                 message,
                 "choose a different title, or delete the posts of the duplicate notice",
             );
+        } else if title.is_none() && self.is_backdated(notice.current.number) {
+            require_title(&mut problems);
         } else if notice.is_open() && notice.title.is_none() {
             check_open_titles(&self.open_notices(posts), &mut problems);
         }

@@ -41,7 +41,8 @@ impl PageDetails {
         let unlisted = labels(page, |keys| {
             keys.iter().any(|id| recovered.contains(id)) && !is_listed(keys)
         });
-        if !unlisted.is_empty() {
+        // A backdated notice rejects the whole list.
+        if !unlisted.is_empty() && draft.period.is_none() {
             let message = format!("this notice never listed `{}`", unlisted.join("`, `"));
             let remedy = "use the title of the open notice that affects the entry";
             problems.add("recovered", message, remedy);

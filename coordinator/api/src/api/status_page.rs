@@ -3,9 +3,11 @@
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::notice::{self, Impact, Notice, PageDetails, PostDraft};
 use vigilmon_common::status_page::{self, Known, Post, PostStatus, StatusPage, StatusPageDraft};
+use vigilmon_common::uptime::Span;
 use vigilmon_proto::convert::status_page::{
     post_status, post_to_wire, status_page_to_wire, updated,
 };
+use vigilmon_proto::convert::{time, timestamp};
 use vigilmon_proto::v1;
 
 use super::status_page_draft::SubmittedPage;
@@ -121,11 +123,7 @@ fn new_post(
 ) -> Result<(PostStatus, PostDraft)> {
     let post = error::required(post, "post")?;
     let mut problems = Problems::none();
-    let status = post_status(post.status);
-    if status.is_none() {
-        let remedy = "use investigating, identified, monitoring or resolved";
-        problems.add("status", "is missing or invalid", remedy);
-    }
+    let (status, period) = status_and_period(&post, &mut problems);
     status_page::post_text(&post.text, &mut problems);
     notice::title(&post.title, &mut problems);
     let draft = PostDraft {
@@ -135,15 +133,46 @@ fn new_post(
         affects: post.affects,
         down: post.down,
         recovered: post.recovered,
+        period,
     };
     if let Ok(public) = ctx.status_page(reference) {
         let details = ctx.directory().page_details(public.page.id);
         details.draft_impacts(&public.page, &public.posts, &draft, &mut problems);
+        details.check_backdated(&public.posts, &draft, ctx.now(), &mut problems);
     }
     match status {
         Some(status) if problems.is_empty() => Ok((status, draft)),
         _ => Err(problems.into()),
     }
+}
+
+/// A backdated notice must omit the status. An older coordinator ignores the times, and so rejects the
+/// request instead of emailing it.
+fn status_and_period(
+    post: &v1::StatusPagePost,
+    problems: &mut Problems,
+) -> (Option<PostStatus>, Option<Span>) {
+    let [start, end] = [&post.start_time, &post.end_time].map(|it| it.as_ref().map(time));
+    let Some(either) = start.or(end) else {
+        let status = post_status(post.status);
+        if status.is_none() {
+            let remedy = "use investigating, identified, monitoring or resolved";
+            problems.add("status", "is missing or invalid", remedy);
+        }
+        return (status, None);
+    };
+    if post.status != 0 {
+        let message = "does not apply to a backdated notice, which is always resolved";
+        problems.add("status", message, "omit it");
+    }
+    let [from, to] = [("start_time", start), ("end_time", end)].map(|(field, at)| {
+        at.unwrap_or_else(|| {
+            let remedy = "specify both times, such as 2026-03-01T02:10:00Z";
+            problems.add(field, "is required for a backdated notice", remedy);
+            either
+        })
+    });
+    (Some(PostStatus::Resolved), Some(Span { from, to }))
 }
 
 pub async fn update_post(
@@ -178,15 +207,14 @@ fn saved_post(ctx: &Viewer, reference: &str, post: &Post) -> v1::StatusPagePost 
 fn posts_to_wire(ctx: &Viewer, public: &PublicPage) -> Vec<v1::StatusPagePost> {
     let details = ctx.directory().page_details(public.page.id);
     let page_url = public.page.url(ctx.public_url());
-    let mut posts = Vec::new();
-    for notice in details.notices(&public.posts) {
-        let of_notice = notice.posts.iter();
-        posts.extend(
-            of_notice.map(|post| notice_post(&public.page, &details, &notice, post, &page_url)),
-        );
-    }
-    posts.sort_by_key(|post| std::cmp::Reverse(post.number));
-    posts
+    let notices = details.notices(&public.posts);
+    let to_wire = |post: &Post| {
+        let has_post = |it: &&Notice<'_>| it.posts.iter().any(|it| it.number == post.number);
+        let notice = notices.iter().find(has_post)?;
+        Some(notice_post(&public.page, &details, notice, post, &page_url))
+    };
+    let oldest_first = details.in_order(&public.posts).into_iter();
+    oldest_first.rev().filter_map(to_wire).collect()
 }
 
 fn notice_post(
@@ -196,7 +224,10 @@ fn notice_post(
     post: &Post,
     page_url: &str,
 ) -> v1::StatusPagePost {
+    let started_at = details.started_at(post.number);
     v1::StatusPagePost {
+        start_time: started_at.map(timestamp),
+        end_time: started_at.map(|_| timestamp(post.at)),
         title: notice.title.unwrap_or_default().to_owned(),
         url: notice.url(page_url),
         affects: details.affected_names(page, post.number, &Impact::FAILING),

@@ -104,6 +104,7 @@ impl Stored for (StatusPageId, PageDetails) {
             recovered: ids(post, Impact::Recovered),
             follow_up: post.is_follow_up,
             edited_ms: post.edited_at.map(|at| at.as_millis()),
+            started_ms: post.started_at.map(|at| at.as_millis()),
         };
         pb::PageDetails {
             page: raw(page.as_bytes()),
@@ -132,6 +133,7 @@ impl Stored for (StatusPageId, PageDetails) {
                 impacts,
                 is_follow_up: m.follow_up,
                 edited_at: m.edited_ms.map(time),
+                started_at: m.started_ms.map(time),
             };
             Ok((m.number, details))
         };

@@ -56,7 +56,9 @@ pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Docume
     let texts = Texts::of(page.language);
     let mut posts = Vec::new();
     for notice in view.details.notices(&public.posts) {
-        for post in &notice.posts {
+        // An import would otherwise appear as new entries in every reader.
+        let announced = notice.posts.iter();
+        for post in announced.filter(|it| !view.details.is_backdated(it.number)) {
             posts.push((
                 post.number,
                 of_post(post, &view.details, &notice, url, texts, page),
@@ -282,6 +284,7 @@ struct EntryJson<'a> {
 #[derive(Serialize)]
 struct PostJson<'a> {
     at: Time,
+    started_at: Option<Time>,
     status: &'static str,
     title: Option<&'a str>,
     text: &'a str,
@@ -305,8 +308,10 @@ pub(super) fn summary(public: &PublicPage, view: &View) -> Option<Document> {
         affected: &window.affected,
     });
     let (page, details) = (&public.page, &view.details);
-    let posts = public.posts.iter().rev().map(|post| PostJson {
+    let oldest_first = details.in_order(&public.posts).into_iter();
+    let posts = oldest_first.rev().map(|post| PostJson {
         at: post.at,
+        started_at: details.started_at(post.number),
         status: post.status.as_str(),
         title: details.title(post.number),
         text: &post.text,

@@ -64,10 +64,13 @@ impl ProjectFleet<'_> {
         let windows = self.project.announcements(&watched, now);
         let has_subscribers = self.directory.read().subscribers(id).confirmed_count() > 0;
         let mut mailings = Mailings::clone(&former);
+        let details = self.directory.read().page_details(id);
+        let is_new = |number| number > former.tracker.posted && !details.is_backdated(number);
+        let posts = Vec::from_iter(public.posts.iter().filter(|it| is_new(it.number)).cloned());
         let observation = Observation {
             has_subscribers,
             notify_after: public.page.notify_after,
-            posts: &public.posts,
+            posts: &posts,
             entries: &self.observe(&public.page, &statuses, &mut mailings.tracker, now),
             windows: &windows,
         };

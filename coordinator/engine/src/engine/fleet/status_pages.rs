@@ -174,21 +174,21 @@ impl ProjectFleet<'_> {
         let id = public.page.id;
         let mut details = self.page_details(id);
         let impacts = details.draft_impacts(&public.page, &public.posts, &draft, &mut problems);
+        let now = self.context.clock.now();
+        details.check_backdated(&public.posts, &draft, now, &mut problems);
         problems.or(())?;
         public.page.posted += 1;
         let post = Post {
             number: public.page.posted,
-            at: self.context.clock.now(),
+            at: draft.period.map_or(now, |it| it.to),
             status,
             text,
         };
-        let old = details.publish(
-            &mut public.posts,
-            post.clone(),
-            title,
-            draft.notice,
-            impacts,
-        )?;
+        let (posts, new) = (&mut public.posts, post.clone());
+        let old = match draft.period {
+            Some(period) => details.publish_backdated(posts, new, title, period.from, impacts)?,
+            None => details.publish(posts, new, title, draft.notice, impacts)?,
+        };
         let old = old.into_iter();
         let mut changes: Vec<Change> = old.map(|old| Change::RemovePost(id, old)).collect();
         changes.push(Change::PutPost(id, Box::new(post.clone())));

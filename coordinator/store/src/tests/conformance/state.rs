@@ -52,6 +52,7 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
         impacts: (1..=3).map(samples::monitor_id).zip(Impact::ALL).collect(),
         is_follow_up: true,
         edited_at: Some(incident.started_at),
+        started_at: Some(incident.started_at.moved(-1)),
     };
     let details = PageDetails {
         website: "https://example.com".to_owned(),
