@@ -113,6 +113,7 @@ texts! {
     pub current,
     pub systems,
     pub past,
+    pub older,
     pub feed,
     pub as_of,
     pub zone,

@@ -545,7 +545,7 @@ async fn other_origins_can_read_responses_and_errors() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_notice_has_its_own_page_even_if_it_is_no_longer_listed() {
+async fn each_notice_has_its_own_page_and_older_ones_are_only_linked() {
     let fixture = Fixture::start().await;
     fixture.heartbeat("import").await;
     page(&fixture, &["import".to_owned()], "Acme").await;
@@ -570,7 +570,13 @@ async fn each_notice_has_its_own_page_even_if_it_is_no_longer_listed() {
 
     let body = fixture.get("x", "/status/acme").await.body;
     let preview = r#""og:title" content="We are investigating a problem · Acme""#;
-    assert!(body.contains(preview) && !body.contains("Orders"), "{body}");
+    let (recent, older) = body.split_once(r#"<details id="older">"#).unwrap();
+    assert!(
+        recent.contains(preview) && !recent.contains("Orders"),
+        "{body}"
+    );
+    let link = r#"href="acme/notices/1" dir="auto">Orders &#60;i&#62;</a>"#;
+    assert!(older.contains(link) && !older.contains("Tpyo"), "{body}");
     assert!(body.contains(r#"href="acme/notices/13""#), "{body}");
     for (host, path, back) in [
         ("x", "/status/acme/notices/1", "../../acme"),

@@ -15,12 +15,15 @@ const FAILING = ["degraded", "partial", "down"];
 
 // Converts the server's UTC times to local time.
 function localize() {
-  const style = { dateStyle: "medium", timeStyle: "short", hourCycle: "h23" };
   for (const time of root.querySelectorAll("time")) {
     if (time.dataset.shown === time.dateTime) continue;
     time.dataset.shown = time.dateTime;
     time.title = `${time.dateTime.slice(0, 16).replace("T", " ")} UTC`;
-    time.textContent = new Date(time.dateTime).toLocaleString(document.documentElement.lang, style);
+    const at = new Date(time.dateTime);
+    // The end of a backdated notice does not repeat the date of its start.
+    const start = time.matches(".when time + time") && new Date(time.previousElementSibling.dateTime);
+    const dateStyle = start && start.toDateString() === at.toDateString() ? undefined : "medium";
+    time.textContent = at.toLocaleString(document.documentElement.lang, { dateStyle, timeStyle: "short", hourCycle: "h23" });
   }
   root.querySelector(".zone").textContent = Intl.DateTimeFormat().resolvedOptions().timeZone;
 }

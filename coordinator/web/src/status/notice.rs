@@ -6,6 +6,7 @@ use vigilmon_api::markdown::Markdown;
 use vigilmon_api::texts::{Texts, utc};
 use vigilmon_common::status_page::notice::{Impact, Notice, PageDetails};
 use vigilmon_common::status_page::{Post, StatusPage};
+use vigilmon_common::time::Time;
 
 const PATH_PREFIX: &str = "notices/";
 
@@ -29,8 +30,7 @@ impl HtmlSafe for NoticeView<'_> {}
 #[template(path = "status/post.html")]
 struct PostView {
     status: &'static str,
-    at: String,
-    at_text: String,
+    time: PostTime,
     /// The state and text of each impact that still applies. Only the latest post of an open notice has them.
     current_impacts: Vec<(&'static str, String)>,
     impacts: Vec<String>,
@@ -39,6 +39,24 @@ struct PostView {
 
 /// The template escapes user input.
 impl HtmlSafe for PostView {}
+
+/// The time of a post, or the start and end of a backdated one.
+#[derive(Template)]
+#[template(path = "status/post_time.html")]
+pub(super) struct PostTime {
+    times: Vec<Time>,
+}
+
+/// It contains no user input.
+impl HtmlSafe for PostTime {}
+
+impl PostTime {
+    pub(super) fn of(details: &PageDetails, post: &Post) -> Self {
+        let start = details.started_at(post.number).into_iter();
+        let times = start.chain([post.at]).collect();
+        Self { times }
+    }
+}
 
 impl<'a> NoticeView<'a> {
     pub(super) fn of(
@@ -67,8 +85,7 @@ impl<'a> NoticeView<'a> {
                 true => Vec::new(),
                 false => texts.impacts(page, details, notice, post),
             },
-            at: post.at.to_rfc3339(),
-            at_text: utc(post.at),
+            time: PostTime::of(details, post),
             text: match is_listed {
                 true => Markdown::parse(&post.text).below_h3(),
                 false => Markdown::parse(&post.text),

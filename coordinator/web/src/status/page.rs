@@ -22,13 +22,13 @@ use super::bar::date;
 use super::document::{CACHING, Document};
 use super::group::{Group, groups};
 use super::maintenance::{Announcement, announcements};
-use super::notice::{self, NoticeView};
+use super::notice::{self, NoticeView, PostTime};
 use super::view::{DAYS, Entry, View};
 use super::visit::Mount;
 
 /// The maximum number of entries named below the headline.
 const NAMED_MAX: usize = 8;
-/// The maximum number of resolved notices. Older ones keep their own page, and appear in the feed.
+/// The maximum number of resolved notices with their posts. Older ones are only linked.
 const PAST_MAX: usize = 10;
 
 static STYLE: LazyLock<String> =
@@ -89,6 +89,8 @@ struct Page<'a> {
     /// The caption of all bars.
     period: String,
     past: Vec<NoticeView<'a>>,
+    /// The time, link and title of each further resolved notice.
+    older: Vec<(PostTime, String, Option<&'a str>)>,
     today: String,
     now: String,
     now_text: String,
@@ -133,13 +135,16 @@ pub(super) fn page(
         open.any(|it| it.current.status == *status)
     };
     let state = texts.headline(view.headline, PostStatus::ALL.into_iter().find(is_current));
-    let listed = |is_open: bool, limit: usize| {
-        let matching = notices.iter().filter(|it| it.is_open() == is_open);
-        let views = matching.take(limit).map(|it| {
-            let link = format!("{below}{}", notice::path(it.number));
-            NoticeView::of(page, &view.details, it, Some(link), texts)
-        });
-        Vec::from_iter(views)
+    let (open, resolved): (Vec<_>, Vec<_>) = notices.iter().partition(|it| it.is_open());
+    let (past, older) = resolved.split_at(resolved.len().min(PAST_MAX));
+    let link = |it: &Notice<'_>| format!("{below}{}", notice::path(it.number));
+    let listed = |it| NoticeView::of(page, &view.details, it, Some(link(it)), texts);
+    let linked = |it| {
+        (
+            PostTime::of(&view.details, Notice::latest(it)),
+            link(it),
+            it.title,
+        )
     };
     let notice = only.map(|it| NoticeView::of(page, &view.details, it, None, texts));
     let affected_text = affected_text(view);
@@ -177,14 +182,15 @@ pub(super) fn page(
         subscriptions: page.subscriptions,
         notice,
         back,
-        open: listed(true, usize::MAX),
+        open: open.into_iter().map(listed).collect(),
         announcements: announcements(view, texts),
         groups: match only {
             Some(_) => Vec::new(),
             None => groups(view, texts),
         },
         period: texts.bar(DAYS),
-        past: listed(false, PAST_MAX),
+        past: past.iter().copied().map(listed).collect(),
+        older: older.iter().copied().map(linked).collect(),
         today: date(view.now),
         now: view.now.to_rfc3339(),
         now_text: utc(view.now),
