@@ -12,6 +12,7 @@ use crate::flags::{Edited, EmptyText, Flags, non_empty};
 use crate::output::{self, Format};
 use crate::pages;
 
+mod backdated;
 mod input;
 mod mailings;
 mod post;
@@ -46,7 +47,10 @@ pub(crate) enum StatusPageCommand {
         --status identified --text 'All orders fail.'\n  \
         vigilmon status-page post acme --notice 1 --recovered Checkout \\\n    \
         --status monitoring --text 'Orders work again.'\n  \
-        vigilmon status-page post acme --edit 1 --text 'Orders take a minute.'")]
+        vigilmon status-page post acme --edit 1 --text 'Orders take a minute.'\n  \
+        vigilmon status-page post acme --title 'Orders failed' --down Checkout \\\n    \
+        --from '2026-03-01 02:10 UTC' --to '2026-03-01 02:50 UTC' \\\n    \
+        --text 'A disk was full.'")]
     Post(post::PostArgs),
     /// List, add or remove the email subscribers of a status page
     #[command(after_help = "Examples:\n  \

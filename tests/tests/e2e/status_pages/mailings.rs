@@ -15,6 +15,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, wait};
 
+mod backdated;
 mod components;
 mod impacts;
 

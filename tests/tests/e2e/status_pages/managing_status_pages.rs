@@ -6,6 +6,7 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 
@@ -507,4 +508,42 @@ fn the_feed_is_the_same_after_a_restart_and_a_heartbeat_rename() {
     up.stop();
     up.start_again(&options);
     assert_eq!(feed(), before);
+}
+
+#[test]
+fn the_recipe_adds_the_monitors_with_a_label_and_keeps_existing_entries() {
+    let ((up, cli, site), reader) = (start(), Reader::new());
+    reader.link(&up.data(), "vigilmon-data");
+    for name in ["docs", "blog"] {
+        cli.ok(&[
+            "monitor",
+            "add",
+            name,
+            "--http",
+            &site.url(),
+            "--label",
+            "public=yes",
+        ]);
+    }
+    cli.ok(&[
+        "status-page",
+        "add",
+        "acme",
+        "--title",
+        "Acme",
+        "--monitors",
+        "api,Help/docs=Manual",
+    ]);
+    let mut recipes = blocks("web-ui/status-pages.md", "sh").into_iter();
+    reader.types(&recipes.find(|it| it.contains("public=yes")).unwrap());
+    let shown = cli.json(&["status-page", "show", "acme"]);
+    let names = shown["entries"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| json!([it["group"], it["name"]]));
+    assert_eq!(
+        json!(Vec::from_iter(names)),
+        json!([[null, "api"], ["Help", "Manual"], [null, "blog"]])
+    );
 }

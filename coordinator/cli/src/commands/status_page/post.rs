@@ -7,6 +7,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::{PostStatus, notice};
 use vigilmon_proto::v1;
 
+use super::backdated::{self, PeriodArgs};
 use crate::client::Client;
 use crate::commands::{done, shell_word};
 use crate::failure::Failure;
@@ -27,7 +28,7 @@ pub(crate) struct PostArgs {
     #[arg(
         long,
         value_name = "STATUS",
-        required_unless_present_any = ["edit", "remove"],
+        required_unless_present_any = ["edit", "remove", "from", "to"],
         ignore_case = true,
         hide_possible_values = true,
         value_parser = PossibleValuesParser::new(PostStatus::ALL.map(PostStatus::as_str))
@@ -55,6 +56,8 @@ pub(crate) struct PostArgs {
     /// follow-up and requires --status resolved
     #[arg(long, value_name = "NUMBER", conflicts_with_all = ["edit", "remove"])]
     notice: Option<u64>,
+    #[command(flatten)]
+    period: PeriodArgs,
     /// Correct the --text of the post with this number, or the --title of its notice, without
     /// emailing subscribers
     #[arg(
@@ -82,6 +85,7 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
     let status = args.status.as_deref().unwrap_or_default();
     let named = |one: &PostStatus| one.as_str().eq_ignore_ascii_case(status);
     let status = PostStatus::ALL.into_iter().find(named);
+    let [start_time, end_time] = args.period.times()?;
     let request = v1::CreatePostRequest {
         project: client.project.clone(),
         r#ref: args.name.clone(),
@@ -93,13 +97,21 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
             down: args.down.clone(),
             recovered: args.recovered.clone(),
             notice: args.notice,
+            start_time,
+            end_time,
             ..Default::default()
         }),
     };
-    let created = client.status_pages().create_post(request).await?;
-    let created = created.into_inner();
+    let created = match client.status_pages().create_post(request).await {
+        Ok(response) => response.into_inner(),
+        Err(status) if start_time.is_some() => return Err(backdated::failure(status)),
+        Err(status) => return Err(status.into()),
+    };
     let (number, word) = (created.number, status_word(&created));
-    let text = format!("post {number} on {}: {word}", args.name);
+    let text = match created.start_time {
+        Some(_) => format!("post {number} on {}: {}", args.name, time_text(&created)),
+        None => format!("post {number} on {}: {word}", args.name),
+    };
     let code = done(format, &text, &to_json(&created));
     if !created.warning.is_empty() {
         output::note(&format!("warning: {}", created.warning));
@@ -123,25 +135,38 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
     if args.title.is_some() && created.title.is_empty() {
         output::note("warning: the post has no title; upgrade the coordinator to use --title");
     }
-    if format == Format::Table && status != Some(PostStatus::Resolved) {
-        let name = shell_word(&args.name);
-        let title = match created.title.as_str() {
+    if let Some(hint) = hint(&args.name, &created).filter(|_| format == Format::Table) {
+        output::note(&format!("hint: {hint}"));
+    }
+    Ok(code)
+}
+
+/// What to do after a new post on the page `name`.
+fn hint(name: &str, post: &v1::StatusPagePost) -> Option<String> {
+    let name = shell_word(name);
+    if post.start_time.is_some() {
+        return Some(format!(
+            "nobody was notified; to email subscribers, add a follow-up with \
+             `vigilmon status-page post {name} --notice {} --status resolved --text TEXT`",
+            post.number
+        ));
+    }
+    if post.status() != v1::PostStatus::Resolved {
+        let title = match post.title.as_str() {
             "" => String::new(),
             title => format!(" --title={}", shell_word(title)),
         };
-        output::note(&format!(
-            "hint: the page does not show as operational until you run \
+        return Some(format!(
+            "the page does not show as operational until you run \
              `vigilmon status-page post {name}{title} --status resolved --text TEXT`"
         ));
     }
-    if format == Format::Table && is_new_resolved_notice(&created) {
-        output::note(&format!(
-            "hint: this post created a new notice; to follow up on a resolved one, use \
-             --notice NUMBER with a number from `vigilmon status-page show {}`",
-            shell_word(&args.name)
-        ));
-    }
-    Ok(code)
+    is_new_resolved_notice(post).then(|| {
+        format!(
+            "this post created a new notice; to follow up on a resolved one, use \
+             --notice NUMBER with a number from `vigilmon status-page show {name}`"
+        )
+    })
 }
 
 fn starts_notice(post: &v1::StatusPagePost) -> bool {
@@ -212,7 +237,7 @@ fn read(argument: &str) -> Result<String, Failure> {
 
 /// The text output of a post, indented below the "Posts" heading.
 pub(super) fn lines(post: &v1::StatusPagePost) -> Vec<String> {
-    let time = format::zoned_text(post.create_time.as_ref());
+    let time = time_text(post);
     let mut lines = vec![format!(
         "    {:>3}  {time}  {}",
         post.number,
@@ -244,6 +269,7 @@ pub(super) fn to_json(post: &v1::StatusPagePost) -> Value {
     json!({
         "number": post.number,
         "at": format::time_json(post.create_time.as_ref()),
+        "started_at": format::time_json(post.start_time.as_ref()),
         "status": status_word(post),
         "title": format::text(&post.title),
         "text": post.text,
@@ -253,6 +279,15 @@ pub(super) fn to_json(post: &v1::StatusPagePost) -> Value {
         "url": post.url,
         "notice_open": post.notice_open,
     })
+}
+
+/// The time of a post, or the period of a backdated one.
+fn time_text(post: &v1::StatusPagePost) -> String {
+    let end = format::zoned_text(post.create_time.as_ref());
+    match &post.start_time {
+        Some(start) => format!("{} to {end}", format::zoned_text(Some(start))),
+        None => end,
+    }
 }
 
 fn status_word(post: &v1::StatusPagePost) -> String {
