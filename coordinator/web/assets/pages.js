@@ -1,5 +1,6 @@
 // The entry point of every dashboard page. Scripts only enhance pages that work without them.
 
+import "./backdated-form.js";
 import "./charts.js";
 import "./filters.js";
 import "./filter-form.js";

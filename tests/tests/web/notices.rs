@@ -244,3 +244,73 @@ fn a_page_is_built_from_the_overview_and_a_notice_degrades_one_entry() {
     assert_eq!(browser.text("h1"), "All systems operational");
     assert_eq!(browser.eval(not_up), json!([]));
 }
+
+#[test]
+fn a_backdated_notice_is_entered_in_local_time_and_stays_linked_behind_newer_ones() {
+    let up = Up::start(&Options::coordinator());
+    let cli = up.cli();
+    ok(&cli, "heartbeat add pay --every 25h");
+    ok(
+        &cli,
+        "status-page add acme --title Acme --monitors pay=Payments",
+    );
+    let browser = Browser::start();
+    browser.set_time_zone("America/New_York");
+    sign_in(&up, &browser, &[]);
+    browser.open(&up.url("/publish/pages/acme"));
+    browser.press("#add-backdated");
+    wait_for_text(&browser, "label[for=start_time]", "America/New_York");
+
+    // The clocks skipped this start, so converting it back would change it.
+    let (start, future) = ("2026-03-08T02:30", "2999-03-08T04:00");
+    fill(
+        &browser,
+        &[("notice-title", ORDERS), ("text", "A disk was full.")],
+    );
+    fill(&browser, &[("start_time", start), ("end_time", future)]);
+    select_impact(&browser, 0, "down");
+    browser.press("#post button.main");
+    wait_for_text(&browser, "#end_time-wrong", "is in the future");
+    for (selector, value) in [
+        ("#start_time", start),
+        ("#end_time", future),
+        ("#notice-title", ORDERS),
+        ("#text", "A disk was full."),
+        ("#affects select", "down"),
+    ] {
+        wait_for_value(&browser, selector, value);
+    }
+    assert_responsive_and_accessible(&browser, "the form for a backdated notice");
+    fill(
+        &browser,
+        &[
+            ("start_time", "2026-03-08T01:30"),
+            ("end_time", "2026-03-08T04:00"),
+        ],
+    );
+    post(&browser, 1, "A disk was full.");
+    let times = |selector: &str| {
+        browser.eval(&format!(
+            "[...document.querySelectorAll('{selector} time')].map(it => it.dateTime)"
+        ))
+    };
+    let period = json!(["2026-03-08T06:30:00.000Z", "2026-03-08T08:00:00.000Z"]);
+    assert_eq!(times("#post-1"), period);
+    assert_responsive_and_accessible(&browser, "a backdated notice");
+
+    for day in 10..20 {
+        let period = format!("--from 2026-03-{day}T10:00Z --to 2026-03-{day}T11:00Z");
+        ok(
+            &cli,
+            &format!("status-page post acme --title Later --text Text {period}"),
+        );
+    }
+    browser.open(&up.url("/status/acme"));
+    wait_for_text(&browser, "#older summary", "Older notices");
+    browser.press("#older summary");
+    assert_eq!(times("#older"), period);
+    assert_responsive_and_accessible(&browser, "the older notices");
+    browser.press("#older a");
+    wait_for_heading(&browser, ORDERS);
+    assert_eq!(times(".notice"), period);
+}

@@ -62,6 +62,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
         "css/wide.css",
     ]),
     asset!(CSS, "reference.css"),
+    asset!(JS, "backdated-form.js"),
     asset!(JS, "charts.js"),
     asset!(JS, "demo-bar.js"),
     asset!(JS, "enter.js"),

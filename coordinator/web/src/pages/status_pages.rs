@@ -14,6 +14,7 @@ use vigilmon_common::status_page::{EntryStatus, PublicStatus};
 use super::forms::form_page::Link;
 use super::{Frame, Pages, RenderMode};
 
+mod backdated;
 pub(super) mod form;
 pub(super) mod one;
 pub(super) mod post_links;

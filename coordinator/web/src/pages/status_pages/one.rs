@@ -12,7 +12,7 @@ use vigilmon_common::status_page::notice::Affected;
 use vigilmon_common::status_page::{Component, Inactivity, Language, PostStatus, StatusPage};
 
 use super::posts::{EditForm, NoticeRow, PostForm, needs_title};
-use super::{LIST, Row};
+use super::{LIST, Row, backdated};
 use crate::pages::components::format::HtmlTime;
 use crate::pages::components::params::Params;
 use crate::pages::incident::subject_path;
@@ -83,10 +83,16 @@ pub(crate) async fn page(
     Path(reference): Path<String>,
     params: Params,
 ) -> PageResult {
+    let period = backdated::fields(&params);
     let form = PostForm {
         title: params.one("title").to_owned(),
         status: params.one("status").to_owned(),
-        notice: params.one("notice").parse().ok(),
+        notice: params
+            .one("notice")
+            .parse()
+            .ok()
+            .filter(|_| period.is_none()),
+        period,
         recovered: params.all("recovered").map(str::to_owned).collect(),
         ..PostForm::default()
     };
@@ -117,19 +123,24 @@ pub(super) fn respond(
     post_form.select_notice(&details, &one.posts);
     post_form.preselect_status(&open);
     let subscribers = ctx.resources().subscriber_count(one.page.id);
-    let submit_label = match one.page.subscriptions && subscribers > 0 {
+    let is_backdated = post_form.period.is_some();
+    let submit_label = match one.page.subscriptions && subscribers > 0 && !is_backdated {
         true => format!("Post and email {}", counted(subscribers, "subscriber")),
         false => "Post".to_owned(),
     };
     let affected = details.affected(&one.posts);
     let page = DetailPage {
-        is_title_optional: post_form.notice.is_none() && !needs_title(&details, &one.posts),
+        is_title_optional: post_form.selects_by_title() && !needs_title(&details, &one.posts),
         submit_label,
         frame,
         snippets: snippets(&row.url, &one.page),
         row,
         entries: entries(ctx, &one.page, &affected),
-        impact_fields: impact_fields(&one.page, &affected),
+        // Current impacts do not concern a backdated notice.
+        impact_fields: match is_backdated {
+            true => impact_fields(&one.page, &Affected::default()),
+            false => impact_fields(&one.page, &affected),
+        },
         post_form,
         edit_form,
         open,

@@ -12,12 +12,15 @@ use vigilmon_api::texts::Texts;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::notice::{Notice, PageDetails};
 use vigilmon_common::status_page::{Language, Post, PostStatus};
+use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
+use super::backdated::{self, TimeField};
 use super::one::respond;
 use super::post_links::{notice_form_path, notice_query};
 use super::{LIST, path};
 use crate::pages::components::format::HtmlTime;
+use crate::pages::components::params::Params;
 use crate::pages::forms::fields::{FormValues, format_problem};
 use crate::pages::forms::form_page::{field_problems, submit};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
@@ -77,6 +80,8 @@ impl NoticeRow {
 
 pub(super) struct PostRow {
     pub(super) number: u64,
+    /// The start and end, if it is backdated.
+    pub(super) period: Option<(HtmlTime, HtmlTime)>,
     pub(super) at: HtmlTime,
     pub(super) status: &'static str,
     pub(super) is_follow_up: bool,
@@ -86,10 +91,12 @@ pub(super) struct PostRow {
 
 impl PostRow {
     fn of(one: &PublicPage, details: &PageDetails, notice: &Notice<'_>, post: &Post) -> Self {
+        let start = details.started_at(post.number);
         Self {
             is_follow_up: details.is_follow_up(post.number),
             impacts: Texts::of(Language::English).impacts(&one.page, details, notice, post),
             number: post.number,
+            period: start.map(|start| (HtmlTime::dated(start), HtmlTime::dated(post.at))),
             at: HtmlTime::at(post.at),
             status: post.status.as_str(),
             text: Markdown::parse(&post.text).below_h3(),
@@ -106,6 +113,8 @@ pub(crate) struct PostForm {
     /// The notice to join, regardless of titles.
     pub(super) notice: Option<u64>,
     pub(super) is_follow_up: bool,
+    /// The start and end, if the form adds a backdated notice.
+    pub(super) period: Option<[TimeField; 2]>,
     /// The IDs of the entries with each impact.
     pub(super) affects: Vec<String>,
     pub(super) down: Vec<String>,
@@ -124,6 +133,11 @@ impl PostForm {
         }
     }
 
+    /// Whether the post joins the open notice with its title.
+    pub(super) fn selects_by_title(&self) -> bool {
+        self.notice.is_none() && self.period.is_none()
+    }
+
     pub(super) fn has_impacts(&self) -> bool {
         !(self.affects.is_empty() && self.down.is_empty() && self.recovered.is_empty())
     }
@@ -132,7 +146,7 @@ impl PostForm {
     pub(super) fn other_errors(&self) -> String {
         let all = self.problems.as_slice().iter();
         let other = all.filter(|one| {
-            ["title", "status", "text"]
+            ["title", "status", "start_time", "end_time", "text"]
                 .iter()
                 .all(|it| one.field != *it)
         });
@@ -183,6 +197,7 @@ pub(crate) async fn add(
     ctx: Editor,
     render_mode: RenderMode,
     Path(reference): Path<String>,
+    params: Params,
     values: FormValues,
 ) -> PageResult {
     let one = ctx.status_page(&reference)?;
@@ -203,8 +218,12 @@ pub(crate) async fn add(
         affects: selected("degraded"),
         down: selected("down"),
         recovered: selected("recovered"),
+        period: backdated::fields(&params),
         ..PostForm::default()
     };
+    let mut problems = Problems::none();
+    let period = form.period.as_mut();
+    let period = period.map(|it| backdated::read(it, &values, ctx.now(), &mut problems));
     let mut known = PostStatus::ALL.into_iter();
     let status = known.find(|status| status.as_str() == form.status);
     // The API reports an unknown status together with the other problems.
@@ -216,15 +235,17 @@ pub(crate) async fn add(
         down: form.down.clone(),
         recovered: form.recovered.clone(),
         notice: form.notice,
+        start_time: period.map(|[start, _]| timestamp(start)),
+        end_time: period.map(|[_, end]| timestamp(end)),
         ..Default::default()
     };
     let request = request!(CreatePostRequest {
         r#ref: one.page.id.to_string(),
         post: Some(post)
     });
-    let mut problems = Problems::none();
     let details = ctx.resources().page_details(one.page.id);
-    if form.notice.is_none() && form.title.trim().is_empty() && needs_title(&details, &one.posts) {
+    if form.selects_by_title() && form.title.trim().is_empty() && needs_title(&details, &one.posts)
+    {
         let message =
             "Enter the title of an open notice to update it, or a new title to open another.";
         problems.add("title", message, "");
