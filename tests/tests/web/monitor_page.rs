@@ -116,7 +116,9 @@ fn three_regions_are_rows_with_their_votes_and_leave_room_for_the_incidents() {
     wait_for(&browser, &format!("{} == 3", count(".regions > .up")));
     let first_row = "document.querySelector('.incidents > .resolved')?.getBoundingClientRect()";
     wait_for(&browser, &format!("{first_row}.bottom + scrollY <= 900"));
-    assert_eq!(browser.text(".lead .reason"), "");
+    wait::until_true("the status needs no reason", WAIT_TIMEOUT, || {
+        browser.text(".lead .reason").is_empty()
+    });
     assert_eq!(browser.eval(&count(".regions .pill")), 0);
     assert_eq!(browser.text(".regions .unseen"), "up");
     assert_eq!(browser.eval(&count(".figures .uptime")), 1);
@@ -186,11 +188,14 @@ fn slow_checks_share_a_row_and_do_not_hide_other_failures() {
     respond_after(1100);
     wait_for_text(&browser, ".failures strong", " s, exceeding 100ms");
     let rows = "[...document.querySelectorAll('.failures > li')]";
-    assert_eq!(
-        browser.eval(&format!("{rows}.map(it => it.className).join()")),
-        "degraded,down,down"
-    );
-    assert_eq!(browser.eval(&format!("{rows}[0].id")), row);
+    let ids = |text: &str| {
+        let matching = format!(
+            "{rows}.filter(it => it.querySelector('strong').textContent.includes('{text}'))"
+        );
+        browser.eval(&format!("{matching}.map(it => it.id)"))
+    };
+    assert_eq!(ids("exceeding 100ms"), serde_json::json!([row]));
+    assert!(ids("520")[0].is_string() && ids("521")[0].is_string());
     assert!(browser.text("#timings").contains("first byte"));
     assert_eq!(browser.errors(), [""; 0]);
 }

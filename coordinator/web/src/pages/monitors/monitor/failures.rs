@@ -68,17 +68,19 @@ pub(crate) fn by_reason(results: &[RegionResult], directory: &Resources) -> Vec<
     failures
 }
 
-/// Equal for reasons that differ only in measured values, such as a response time. The numbers in a
-/// status, a step's label or an assertion identify the failure, so they count.
+/// Equal for reasons that differ only in numbers, such as a response time. Those of an HTTP status, a
+/// step's label or an assertion identify the failure, so they count.
 fn group_key(reason: &Reason) -> String {
     let text = reason.to_string();
     let step = text.strip_prefix("step ");
     let step = step.and_then(|rest| rest.split([' ', ':']).next());
-    let quotes_assertion = matches!(
-        reason.code,
-        ReasonCode::HttpBody | ReasonCode::HttpBodyTruncated | ReasonCode::HttpJson
-    );
-    let assertion = text.split('`').nth(1).filter(|_| quotes_assertion);
+    let assertion = match reason.code {
+        ReasonCode::HttpBody | ReasonCode::HttpBodyTruncated | ReasonCode::HttpJson => {
+            text.split('`').nth(1)
+        }
+        ReasonCode::HttpHeader => text.split(' ').skip_while(|it| *it != "header").nth(1),
+        _ => None,
+    };
     // A duration changes its unit at one second.
     let mut words = text.replace(" ms", " s");
     words.retain(|it| !it.is_ascii_digit() && it != '.');
@@ -131,6 +133,7 @@ mod tests {
             (HttpJson, "`$.db` failed: got 0", "`$.cache` failed: got 0", false),
             (HttpJson, "`$.db[0]` failed: got 0", "`$.db[1]` failed: got 0", false),
             (HttpBody, "body contains `error 1`", "body contains `error 2`", false),
+            (HttpHeader, "header x-node-1 is missing", "header x-node-2 is missing", false),
             (Timeout, "step 1: timed out", "step 2: timed out", false),
         ];
         for (code, first, second, is_shared) in cases {
