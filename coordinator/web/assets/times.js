@@ -51,10 +51,11 @@ export function localize(root) {
     const full = `${utc.slice(0, 19).replace("T", " ")} UTC`;
     if (element.classList.contains("ago")) {
       element.title = `${local(time)} (${full})`;
-      const seconds = (Date.now() - time) / 1000;
+      const elapsed = (Date.now() - time) / 1000;
       const isOngoing = element.classList.contains("for");
-      write(element, isOngoing ? `for ${span(Math.max(0, seconds))}` : age(seconds, element.classList.contains("until")));
+      write(element, isOngoing ? `for ${span(Math.max(0, elapsed))}` : age(elapsed, element.classList.contains("until")));
     } else if (element.dataset.shown !== utc + element.className) {
+      // A live update can change only the class, which selects the format.
       element.dataset.shown = utc + element.className;
       element.title = full;
       write(element, ({ clock, dated, day, minute, seconds }[element.className] ?? local)(time));

@@ -38,7 +38,7 @@ fn a_laptop_shows_fifteen_incidents_with_one_line_each() {
         0
     );
 
-    let reason = format!("body does not contain `{keyword}` — all regions");
+    let reason = format!("body does not contain {keyword} — all regions");
     wait_for_text(&browser, ".incidents .open .why", "all regions");
     let title = "document.querySelector('.incidents .open .why').title";
     assert_eq!(browser.eval(title), reason);
@@ -58,9 +58,10 @@ fn a_laptop_shows_fifteen_incidents_with_one_line_each() {
     assert_eq!(browser.text("h1"), "Resolved incidents");
 
     browser.open(&up.url("/heartbeats/job-0"));
-    assert!(!browser.text(".incidents").contains("job-0"));
+    let link = browser.text(".incidents a");
+    assert!(!link.is_empty() && !link.contains("job-0"), "{link}");
     browser.open(&up.url(&format!("/monitors/{name}")));
-    assert_eq!(browser.text(".incidents a"), reason.replace('`', ""));
+    assert_eq!(browser.text(".incidents a"), reason);
     browser.press(".incidents a");
     wait_for(&browser, "location.pathname.startsWith('/incidents/')");
     assert_eq!(browser.errors(), [""; 0]);

@@ -1,7 +1,7 @@
 //! Lays out four weeks of shifts in rows of weeks, or in rows of days if the shifts are short.
 //!
 //! Every day has the same width, even if a clock change makes it shorter or longer. Each recipient
-//! has a number, so that neither color nor room for a name is needed to identify a shift.
+//! has a number, which labels rows of short shifts. The table of shifts also lists bars without a label.
 
 use jiff::tz::TimeZone;
 use jiff::{ToSpan, Zoned};
