@@ -4,7 +4,7 @@
 //! secrets, and incidents are backed up and kept indefinitely.
 
 use vigilmon_model::name::Region;
-use vigilmon_model::outcome::Reason;
+use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::result::CheckResult;
 
 /// Reasons that contain a measurement differ in every result.
@@ -57,6 +57,27 @@ impl Failures {
     }
 }
 
+/// Equal for reasons that differ only in numbers, such as a response time. Those of an HTTP status, a
+/// step's label or an assertion identify the failure, so they count.
+#[must_use]
+pub fn group_key(reason: &Reason) -> String {
+    let text = reason.to_string();
+    let step = text.strip_prefix("step ");
+    let step = step.and_then(|rest| rest.split([' ', ':']).next());
+    let is_quoted = matches!(
+        reason.code,
+        ReasonCode::HttpBody | ReasonCode::HttpBodyTruncated | ReasonCode::HttpJson
+    );
+    let assertion = match reason.code == ReasonCode::HttpHeader {
+        true => text.split(' ').skip_while(|it| *it != "header").nth(1),
+        false => text.split('`').nth(1).filter(|_| is_quoted),
+    };
+    // A duration changes its unit at one second.
+    let mut words = text.replace(" ms", " s");
+    words.retain(|it| !it.is_ascii_digit() && it != '.');
+    format!("{:?}", (reason.status_code, step, assertion, words))
+}
+
 fn excerpt(result: &CheckResult) -> Option<&str> {
     Some(result.observation.as_ref()?.body_excerpt.as_str()).filter(|it| !it.is_empty())
 }
@@ -75,7 +96,7 @@ mod tests {
 
     use vigilmon_model::id::{AgentId, MonitorId};
     use vigilmon_model::monitor::CheckHash;
-    use vigilmon_model::outcome::{Outcome, ReasonCode};
+    use vigilmon_model::outcome::Outcome;
     use vigilmon_model::result::{Observation, Phases, Run};
     use vigilmon_model::time::Time;
 
@@ -137,6 +158,27 @@ mod tests {
                 (selected.opening, selected.others),
                 (results(opening).pop(), results(others))
             );
+        }
+    }
+
+    #[test]
+    fn only_reasons_that_differ_in_measured_values_share_a_key() {
+        use ReasonCode::{HttpBody, HttpHeader, HttpJson, Latency, Timeout};
+        #[rustfmt::skip] // One line per case.
+        let cases = [
+            (Latency, "took 577 ms, exceeding 100ms", "took 1.20 s, exceeding 100ms", true),
+            (HttpJson, "`$.queue < 5` failed: got 7", "`$.queue < 5` failed: got 12.5", true),
+            (HttpHeader, "header age is `7`, expected `0`", "header age is `9`, expected `0`", true),
+            (Latency, "step 1: took 577 ms", "step 1: took 612 ms", true),
+            (HttpJson, "`$.db` failed: got 0", "`$.cache` failed: got 0", false),
+            (HttpJson, "`$.db[0]` failed: got 0", "`$.db[1]` failed: got 0", false),
+            (HttpBody, "body contains `error 1`", "body contains `error 2`", false),
+            (HttpHeader, "header x-node-1 is missing", "header x-node-2 is missing", false),
+            (Timeout, "step 1: timed out", "step 2: timed out", false),
+        ];
+        for (code, first, second, is_shared) in cases {
+            let [a, b] = [first, second].map(|text| group_key(&Reason::new(code, text)));
+            assert_eq!(a == b, is_shared, "{first} and {second}");
         }
     }
 }

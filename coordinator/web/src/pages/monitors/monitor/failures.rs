@@ -1,7 +1,7 @@
 //! Groups a monitor's failed checks by their reason.
 
 use vigilmon_api::api::{RegionResult, Resources};
-use vigilmon_common::outcome::{Reason, ReasonCode};
+use vigilmon_common::incident::failures::group_key;
 use vigilmon_common::result::Observation;
 use vigilmon_proto::keys::without_flags;
 
@@ -40,7 +40,10 @@ pub(crate) fn by_reason(results: &[RegionResult], directory: &Resources) -> Vec<
         };
         let outcome = result.outcome.kind().as_str();
         let (region, at) = (directory.display_name(region), HtmlTime::at(result.started));
-        let key = format!("{outcome}-{}", group_key(reason));
+        let key = format!(
+            "{outcome}-{}",
+            entity_tag(&group_key(reason)).replace('"', "")
+        );
         if let Some(failure) = failures.iter_mut().find(|it| it.key == key) {
             failure.count += 1;
             failure.first = at;
@@ -66,26 +69,6 @@ pub(crate) fn by_reason(results: &[RegionResult], directory: &Resources) -> Vec<
         }
     }
     failures
-}
-
-/// Equal for reasons that differ only in numbers, such as a response time. Those of an HTTP status, a
-/// step's label or an assertion identify the failure, so they count.
-fn group_key(reason: &Reason) -> String {
-    let text = reason.to_string();
-    let step = text.strip_prefix("step ");
-    let step = step.and_then(|rest| rest.split([' ', ':']).next());
-    let assertion = match reason.code {
-        ReasonCode::HttpBody | ReasonCode::HttpBodyTruncated | ReasonCode::HttpJson => {
-            text.split('`').nth(1)
-        }
-        ReasonCode::HttpHeader => text.split(' ').skip_while(|it| *it != "header").nth(1),
-        _ => None,
-    };
-    // A duration changes its unit at one second.
-    let mut words = text.replace(" ms", " s");
-    words.retain(|it| !it.is_ascii_digit() && it != '.');
-    let identity = format!("{:?}", (reason.status_code, step, assertion, words));
-    entity_tag(&identity).replace('"', "")
 }
 
 pub(crate) fn facts(observation: &Observation) -> Vec<(&'static str, String)> {
@@ -115,30 +98,4 @@ pub(crate) fn facts(observation: &Observation) -> Vec<(&'static str, String)> {
         facts.push(("Certificate expires", end.to_rfc3339()));
     }
     facts
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_reasons_that_differ_in_measured_values_share_a_key() {
-        use ReasonCode::{HttpBody, HttpHeader, HttpJson, Latency, Timeout};
-        #[rustfmt::skip] // One line per case.
-        let cases = [
-            (Latency, "took 577 ms, exceeding 100ms", "took 1.20 s, exceeding 100ms", true),
-            (HttpJson, "`$.queue < 5` failed: got 7", "`$.queue < 5` failed: got 12.5", true),
-            (HttpHeader, "header age is `7`, expected `0`", "header age is `9`, expected `0`", true),
-            (Latency, "step 1: took 577 ms", "step 1: took 612 ms", true),
-            (HttpJson, "`$.db` failed: got 0", "`$.cache` failed: got 0", false),
-            (HttpJson, "`$.db[0]` failed: got 0", "`$.db[1]` failed: got 0", false),
-            (HttpBody, "body contains `error 1`", "body contains `error 2`", false),
-            (HttpHeader, "header x-node-1 is missing", "header x-node-2 is missing", false),
-            (Timeout, "step 1: timed out", "step 2: timed out", false),
-        ];
-        for (code, first, second, is_shared) in cases {
-            let [a, b] = [first, second].map(|text| group_key(&Reason::new(code, text)));
-            assert_eq!(a == b, is_shared, "{first} and {second}");
-        }
-    }
 }
