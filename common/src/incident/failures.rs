@@ -3,6 +3,8 @@
 //! They are read from the raw results instead of being stored with the incident. A response can contain
 //! secrets, and incidents are backed up and kept indefinitely.
 
+use std::collections::BTreeSet;
+
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::result::CheckResult;
@@ -52,6 +54,12 @@ impl Failures {
                         .any(|text| text(it).is_some() && text(it) != text(first))
             });
         }
+        // Repeated measurements must not displace a different failure.
+        let key = |(_, it): &RegionCheck| it.outcome.reason().map(group_key);
+        let mut seen = BTreeSet::from_iter(opening.iter().map(key));
+        let (mut others, repeated): (Vec<_>, Vec<_>) =
+            others.into_iter().partition(|it| seen.insert(key(it)));
+        others.extend(repeated);
         others.truncate(OTHERS_MAX);
         Self { opening, others }
     }
@@ -152,6 +160,12 @@ mod tests {
             ("503", "503 503//path 503//older", "503", "503//path"),
             ("503/a", "503/b", "503/a", "503/b"),
             ("", "1 2 3 4 5 6", "", "1 2 3 4 5"),
+            (
+                "9ms",
+                "1ms 2ms 3ms 4ms 5ms reset 6ms refused",
+                "9ms",
+                "reset refused 1ms 2ms 3ms",
+            ),
         ] {
             let selected = Failures::select(&reason("503"), results(until_opening), results(last));
             assert_eq!(
