@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use vigilmon_common::fleet::presence::WARM_UP;
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::command_line::{json, ok};
 use vigilmon_tests::receiver::{Delivery, Receiver, SECRET};
@@ -84,6 +85,10 @@ fn an_acknowledged_outage_ends_with_its_repair_and_the_next_one_pages() {
         let page = Visitor::operator(&up).get(path);
         page.shows("regional (was global)");
     }
+    // The coordinator reports no region during its warm-up, which can outlast the narrowing.
+    receiver.wait_for(HOOK, "region_lost", WARM_UP, |it| {
+        it.kind() == "system.opened" && it.body["data"]["reason"]["code"] == "region_lost"
+    });
     let list = Visitor::operator(&up).get("/incidents").shows("System");
     assert!(!list.shows("has no agent").body.contains(">system<"));
     // No region of this monitor has observed a repair.
