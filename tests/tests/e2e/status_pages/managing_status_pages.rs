@@ -6,6 +6,7 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::ok;
 use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
@@ -515,25 +516,11 @@ fn the_recipe_adds_the_monitors_with_a_label_and_keeps_existing_entries() {
     let ((up, cli, site), reader) = (start(), Reader::new());
     reader.link(&up.data(), "vigilmon-data");
     for name in ["docs", "blog"] {
-        cli.ok(&[
-            "monitor",
-            "add",
-            name,
-            "--http",
-            &site.url(),
-            "--label",
-            "public=yes",
-        ]);
+        let flags = format!("--http {} --label public=yes", site.url());
+        ok(&cli, &format!("monitor add {name} {flags}"));
     }
-    cli.ok(&[
-        "status-page",
-        "add",
-        "acme",
-        "--title",
-        "Acme",
-        "--monitors",
-        "api,Help/docs=Manual",
-    ]);
+    let add = "status-page add acme --title Acme --monitors api,Help/docs=Manual";
+    ok(&cli, add);
     let mut recipes = blocks("web-ui/status-pages.md", "sh").into_iter();
     reader.types(&recipes.find(|it| it.contains("public=yes")).unwrap());
     let shown = cli.json(&["status-page", "show", "acme"]);
