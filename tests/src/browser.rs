@@ -19,6 +19,9 @@ mod engines;
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// WebKit's error codes for a script that a navigation interrupts. The code depends on the version.
+const INTERRUPTED: [&str; 2] = ["no such frame", "no such window"];
+
 /// Returns axe-core's findings, one string each. All rules run: `resultTypes` only omits the
 /// descriptions of the elements that pass.
 const AXE_RUN: &str = "return axe.run({ resultTypes: ['violations'] })
@@ -63,7 +66,10 @@ impl Browser {
         let base = format!("http://127.0.0.1:{port}");
         let options = json!({ "capabilities": { "alwaysMatch": driver.capabilities } });
         let session = wait::until("the browser has started", START_TIMEOUT, || {
-            let response = call(&client, &format!("{base}/session"), &options)?;
+            let response = call(&client, &format!("{base}/session"), &options)
+                .ok()?
+                .inspect_err(|error| eprintln!("the browser did not start: {error}"))
+                .ok()?;
             response["sessionId"].as_str().map(str::to_owned)
         });
         Self {
@@ -85,8 +91,7 @@ impl Browser {
         });
     }
 
-    /// Presses Back. Do not navigate with a script: ChromeDriver runs it again if the page is replaced
-    /// before it returns.
+    /// Presses Back. Do not navigate with [`Self::eval`], which could run the script twice.
     #[track_caller]
     pub fn back(&self) {
         self.command("back", &json!({}));
@@ -98,11 +103,18 @@ impl Browser {
         self.command("forward", &json!({}));
     }
 
-    /// Evaluates a JavaScript expression.
+    /// Evaluates a JavaScript expression. If a navigation interrupts it, it runs again in the new page.
     #[track_caller]
     pub fn eval(&self, expression: &str) -> Value {
-        let script = format!("return ({expression});");
-        self.command("execute/sync", &json!({ "script": script, "args": [] }))
+        let script = json!({ "script": format!("return ({expression});"), "args": [] });
+        // ChromeDriver repeats an interrupted script itself.
+        let is_interrupted =
+            |error: &Value| self.is_webkit && INTERRUPTED.iter().any(|it| error["error"] == *it);
+        wait::until("the page stops navigating", CALL_TIMEOUT, || {
+            let result = self.try_command("execute/sync", &script);
+            (!result.as_ref().is_err_and(is_interrupted)).then_some(result)
+        })
+        .unwrap_or_else(|error| panic!("the browser rejected {expression}: {error}"))
     }
 
     /// The text of the first matching element, or an empty string.
@@ -281,8 +293,14 @@ impl Browser {
 
     #[track_caller]
     fn command(&self, path: &str, body: &Value) -> Value {
+        self.try_command(path, body)
+            .unwrap_or_else(|error| panic!("the browser rejected {path} {body}: {error}"))
+    }
+
+    #[track_caller]
+    fn try_command(&self, path: &str, body: &Value) -> Result<Value, Value> {
         call(&self.client, &format!("{}/{path}", self.session), body)
-            .unwrap_or_else(|| panic!("no response from the browser to {path} {body}"))
+            .unwrap_or_else(|error| panic!("no response to {path} {body}: {error:?}"))
     }
 }
 
@@ -293,15 +311,16 @@ impl Drop for Browser {
     }
 }
 
-/// The response's `value`, or `None` if the request fails.
-fn call(client: &reqwest::Client, url: &str, body: &Value) -> Option<Value> {
+/// Sends a command, and returns its result or WebDriver's error object.
+fn call(
+    client: &reqwest::Client,
+    url: &str,
+    body: &Value,
+) -> reqwest::Result<Result<Value, Value>> {
     wait_for(async {
-        let response = client.post(url).json(body).send().await.ok()?;
-        if !response.status().is_success() {
-            eprintln!("the browser refused {url}: {}", response.text().await.ok()?);
-            return None;
-        }
-        let mut response: Value = response.json().await.ok()?;
-        Some(response["value"].take())
+        let response = client.post(url).json(body).send().await?;
+        let is_success = response.status().is_success();
+        let value = response.json::<Value>().await?["value"].take();
+        Ok(if is_success { Ok(value) } else { Err(value) })
     })
 }

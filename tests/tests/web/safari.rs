@@ -58,6 +58,16 @@ fn a_monitor_is_added_acknowledged_and_deleted_in_webkit() {
     assert_eq!(up.cli().rows(&["monitor", "list"]).len(), 0);
 }
 
+/// The test above polls pages while forms replace them.
+#[test]
+fn a_script_that_a_navigation_interrupts_runs_in_the_next_page() {
+    let (browser, site) = (Browser::start_webkit(), Target::start());
+    browser.open(&site.url());
+    let reload = "new Promise(() => { sessionStorage.page = 'next'; location.reload(); })";
+    let page = browser.eval(&format!("sessionStorage.page ?? {reload}"));
+    assert_eq!(page, "next");
+}
+
 #[test]
 fn updates_searches_and_groups_work_without_the_features_of_safari_17() {
     let (up, site) = (Up::start(&Options::new()), Target::start());
