@@ -6,6 +6,7 @@
 
 mod bans;
 mod compilation;
+mod determinism;
 mod files;
 mod layers;
 mod links;

@@ -69,6 +69,7 @@ async fn run_sweeps(
     let mut may_summarise = false;
     loop {
         tokio::select! {
+            biased;
             () = stop.cancelled() => return Ok(()),
             _ = tick.tick() => {
                 let now = context.clock.now();
