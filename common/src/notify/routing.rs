@@ -9,7 +9,7 @@ use vigilmon_model::outcome::ReasonCode;
 
 use crate::incident::{Incident, Subject};
 use crate::notify::body::Body;
-use crate::notify::channel::{Channel, Route};
+use crate::notify::channel::{Channel, ChannelKind, Route};
 use crate::notify::matching::{Case, picks};
 use crate::notify::on_call::OnCall;
 use crate::silence::Silence;
@@ -109,13 +109,24 @@ impl Routing {
         has_channel(&route.to) || route.then.iter().any(|step| has_channel(&step.to))
     }
 
-    /// Whether a rule may select a channel for an incident or warning. A call channel skips everything
-    /// but critical incidents, unless it is disabled and its fallback channel receives the copies.
+    /// Whether a channel's type sends nothing for a case. A call channel skips everything but critical
+    /// incidents, and a service that keeps one alert per incident skips warnings.
+    pub(super) fn skips(&self, id: ChannelId, case: &Case<'_>) -> bool {
+        let is_warning = case.warning.is_some();
+        match self.channels.get(&id).map(|it| &it.kind) {
+            Some(kind) if kind.is_call() => is_warning || case.severity != Severity::Critical,
+            Some(ChannelKind::Post { service, .. }) => is_warning && service.opens_alert.is_some(),
+            Some(_) | None => false,
+        }
+    }
+
+    /// Whether a rule may select a channel for an incident or warning. One that [skips](Self::skips) it
+    /// is selected only while it is disabled and its fallback channel receives the copies.
     pub(super) fn accepts(&self, id: ChannelId, case: &Case<'_>) -> bool {
-        let is_page = case.severity == Severity::Critical && case.warning.is_none();
-        let skips =
-            |it: &Channel| it.kind.is_call() && (it.disabled.is_none() || it.fallback.is_none());
-        is_page || !self.channels.get(&id).is_some_and(skips)
+        let is_copied = |it: &Channel| {
+            it.disabled.is_some() && it.fallback.is_some_and(|to| !self.skips(to, case))
+        };
+        !self.skips(id, case) || self.channels.get(&id).is_some_and(is_copied)
     }
 
     /// The [default channels](Self::default_channels) that [accept](Self::accepts) a case.

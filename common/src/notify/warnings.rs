@@ -216,7 +216,8 @@ mod tests {
     use super::*;
     use crate::incident::{MonitorFacts, Subject};
     use crate::notify::channel::{Route, event};
-    use crate::notify::testkit::{START, channel_id, incident, route, routing};
+    use crate::notify::service::{jira::JIRA, pagerduty::PAGERDUTY};
+    use crate::notify::testkit::{START, channel_id, incident, route, routing, service_channel};
     use vigilmon_model::id::{Epoch, WarningId};
     use vigilmon_model::monitor::{HttpSpec, Kind, Severity};
     use vigilmon_model::outcome::{Reason, ReasonCode};
@@ -339,6 +340,33 @@ mod tests {
         assert_eq!(notified(ReasonCode::Intermittent, &routes[..2]), [1]);
         assert_eq!(notified(ReasonCode::Intermittent, &routes), [3]);
         assert!(notified(ReasonCode::Latency, &routes[..2]).is_empty());
+    }
+
+    #[test]
+    fn a_route_to_a_paging_service_does_not_count_for_a_warning() {
+        let http = HttpSpec::to("https://api.example.com".parse().unwrap());
+        let spec = MonitorSpec::new("api".parse().unwrap(), Kind::Http(Box::new(http)), vec![]);
+        let mut intermittent = warning(SLOW, &[]);
+        intermittent.reason.code = ReasonCode::Intermittent;
+        let critical = Route {
+            severity: vec![Severity::Critical],
+            ..route(2, &[2])
+        };
+        for service in [&PAGERDUTY, &JIRA] {
+            let mut routing = routing(&[2, 3], vec![route(1, &[1]), critical.clone()]);
+            let mut pager = service_channel(1, service);
+            pager.fallback = Some(channel_id(3));
+            // A disabled channel is selected, so that its fallback channel receives a copy.
+            for (disabled, expected) in [(None, [2]), (Some(String::new()), [1])] {
+                pager.disabled = disabled;
+                routing.channels.insert(pager.id, pager.clone());
+                for warning in [&warning(EXPIRING, &[]), &intermittent] {
+                    let direct = direct_channels(warning, &spec, &routing);
+                    let direct: Vec<u8> = direct.iter().map(|it| it.as_bytes()[0]).collect();
+                    assert_eq!(notified_channels(warning, &direct, &routing), expected);
+                }
+            }
+        }
     }
 
     #[test]
