@@ -39,12 +39,12 @@ pub fn recipients(
     // A channel is marked as failing just after its incident opens, which routes the incident again.
     let awaits_replacement =
         |id: &ChannelId| routing.is_own_failure(incident, *id) && routing.awaits_replacement(*id);
-    if selected.iter().any(|it| is_reachable(*it, routing))
+    let case = Case::of(incident);
+    if selected.iter().any(|it| is_reachable(*it, &case, routing))
         || routing.channels.keys().any(awaits_replacement)
     {
         return selected.into_iter().collect();
     }
-    let case = Case::of(incident);
     let all = routing.default_recipients(&case);
     all.filter(|it| !routing.is_own_failure(incident, *it))
         .collect()
@@ -53,9 +53,9 @@ pub fn recipients(
 /// Whether an unacknowledged incident has no reachable channel that was notified or is about to be.
 #[must_use]
 pub fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
-    let mut channels = routing.channels.keys();
+    let (mut channels, case) = (routing.channels.keys(), Case::of(incident));
     incident.status == IncidentStatus::Open
-        && !channels.any(|it| has_entry(incident, *it) && is_reachable(*it, routing))
+        && !channels.any(|it| has_entry(incident, *it) && is_reachable(*it, &case, routing))
 }
 
 /// Returns a held entry that is due now for each recipient without a notification, and records it
@@ -99,7 +99,7 @@ pub(super) fn has_entry(incident: &Incident, channel: ChannelId) -> bool {
     steps::is_notified(incident, channel) || reroute::is_held(incident, channel)
 }
 
-fn is_reachable(channel: ChannelId, routing: &Routing) -> bool {
-    let works = |id: ChannelId| routing.is_working(id);
+fn is_reachable(channel: ChannelId, case: &Case<'_>, routing: &Routing) -> bool {
+    let works = |id: ChannelId| routing.is_working(id) && !routing.skips(id, case);
     works(channel) || routing.fallback(channel).is_some_and(works)
 }

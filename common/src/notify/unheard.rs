@@ -283,17 +283,17 @@ fn has_recipient(monitor: &Watched<'_>, routing: &Routing) -> bool {
     };
     let mut immediate = picks(&case, monitor.notify, routing).into_iter();
     let is_notified = immediate.any(|(channel, rule)| {
-        asks_for(rule.events(), event::OPENED) && is_deliverable(channel, routing)
+        asks_for(rule.events(), event::OPENED) && is_deliverable(channel, &case, routing)
     });
     let mut later = steps::wanted(&case, routing, |_| false).into_keys();
-    is_notified || later.any(|channel| is_deliverable(channel, routing))
+    is_notified || later.any(|channel| is_deliverable(channel, &case, routing))
 }
 
-/// Whether the channel or its fallback is enabled.
-fn is_deliverable(channel: ChannelId, routing: &Routing) -> bool {
+/// Whether the channel or its fallback is enabled, and does not skip the case.
+fn is_deliverable(channel: ChannelId, case: &Case<'_>, routing: &Routing) -> bool {
     let is_on = |id| {
         let channel = routing.channels.get(&id);
-        channel.is_some_and(|channel| channel.disabled.is_none())
+        channel.is_some_and(|channel| channel.disabled.is_none()) && !routing.skips(id, case)
     };
     let fallback = routing.channels.get(&channel).and_then(|c| c.fallback);
     is_on(channel) || fallback.is_some_and(is_on)

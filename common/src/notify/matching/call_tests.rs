@@ -15,7 +15,8 @@ use crate::notify::reroute::reroute;
 use crate::notify::row::OutboxEntry;
 use crate::notify::service::twilio_call::TWILIO_CALL;
 use crate::notify::testkit::{
-    START, add_rotation, channel_id, incident, route, routing, service_channel, step, then,
+    START, add_rotation, channel, channel_id, incident, route, routing, service_channel, step,
+    system_incident, then,
 };
 use crate::notify::unheard::{Watched, unheard};
 use crate::notify::{gaps, system};
@@ -97,6 +98,43 @@ fn a_monitor_that_only_a_call_channel_matches_is_unrouted_unless_its_fallback_is
     let call = routing.channels.get_mut(&channel_id(CALL)).unwrap();
     (call.fallback, call.disabled) = (Some(channel_id(PUSH)), Some(String::new()));
     assert_eq!(unheard([blog], &routing).names, []);
+}
+
+#[test]
+fn a_call_channel_counts_as_a_fallback_only_for_critical_incidents() {
+    const OTHER: u8 = 4;
+    let system = Route {
+        events: vec![event::SYSTEM.to_owned()],
+        ..route(2, &[PUSH])
+    };
+    let mut routing = with_call(vec![route(1, &[PUSH]), system]);
+    let push = routing.channels.get_mut(&channel_id(PUSH)).unwrap();
+    (push.fallback, push.disabled) = (Some(channel_id(CALL)), Some(String::new()));
+    routing.channels.insert(channel_id(OTHER), channel(OTHER));
+    let (name, labels) = (Name::parse("blog").unwrap(), BTreeMap::new());
+    for (severity, is_covered) in [(Critical, true), (Severity::Warning, false)] {
+        let blog = Watched {
+            id: vigilmon_model::id::MonitorId::from_bytes([1; 16]),
+            command: "heartbeat",
+            name: &name,
+            severity,
+            labels: &labels,
+            notify: &[],
+            paused: false,
+        };
+        let is_routed = unheard([blog], &routing).names.is_empty();
+
+        let mut incident = system_incident(ReasonCode::ClockOff, "agent");
+        incident.severity = severity;
+        step(&mut incident, Opened);
+        plan(&mut incident, &[], &routing, START, &mut || 1);
+        let is_reported = !system::is_unreported(&incident, &routing);
+        let recipients = numbers(system::recipients(&incident, None, &routing));
+        assert_eq!(
+            [is_routed, is_reported, !recipients.contains(&OTHER)],
+            [is_covered; 3]
+        );
+    }
 }
 
 #[test]
