@@ -105,10 +105,9 @@ fn accepted(settings: &Settings, reply: &Reply, body: &Value) -> DeliveryOutcome
         .iter()
         .filter_map(|it| it["errors"]["recipients"].as_array());
     let refusals: Vec<Refusal> = errors.flatten().map(|it| refusal(it, &secrets)).collect();
-    let to = settings.get(TO);
     if refusals.is_empty() {
         DeliveryOutcome::Delivered
-    } else if refusals.iter().any(|it| it.receiver == to) {
+    } else if !settings.get(TO).starts_with("group.") {
         // The channel has no other recipient, so a retry repeats nothing.
         reply.undelivered(&Refusal::told(&refusals), &secrets)
     } else {
@@ -142,9 +141,12 @@ mod tests {
     fn a_notification_that_misses_its_only_recipient_is_not_delivered() {
         let body =
             r#"[{"errors":{"recipients":[{"number":"+15551234567","reason":"NETWORK_FAILURE"}]}}]"#;
-        let failure = failure(&SIGNAL, &settings(&[(TO, "+15551234567")]), 201, body);
-        assert_eq!(failure.kind, FailureKind::Rejected);
-        assert!(failure.text.ends_with("+15551234567: NETWORK_FAILURE"));
+        // The response can identify the recipient differently than the channel does.
+        for to in ["+15551234567", "ann.42"] {
+            let failure = failure(&SIGNAL, &settings(&[(TO, to)]), 201, body);
+            assert_eq!(failure.kind, FailureKind::Rejected);
+            assert!(failure.text.ends_with("+15551234567: NETWORK_FAILURE"));
+        }
     }
 
     #[test]
