@@ -59,7 +59,7 @@ pub struct SelectedChannel {
     pub after: Option<Duration>,
     /// The rules that select the channel.
     pub by: Vec<By>,
-    /// The events that the channel receives. Empty means all.
+    /// The event filter of the rules. Empty means all.
     pub events: Vec<String>,
 }
 

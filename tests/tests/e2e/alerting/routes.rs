@@ -263,7 +263,7 @@ global incidents of site (critical)
     label: requires team=web, but the monitor has team=core
 
 regional incidents of site (warning)
-  immediately  mail  route parts; opened, resolved only
+  immediately  mail  route parts; event filter: opened, resolved
   route critical does not match
     scope: matches only global (not regional)
     severity: matches only critical (not warning)

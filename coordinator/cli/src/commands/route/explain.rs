@@ -107,7 +107,7 @@ fn reason_text(notified: &v1::HeardBy) -> String {
     let by: Vec<String> = notified.by.iter().filter_map(picker).collect();
     let mut text = by.join(", ");
     if !notified.events.is_empty() {
-        text.push_str(&format!("; {} only", notified.events.join(", ")));
+        text.push_str(&format!("; event filter: {}", notified.events.join(", ")));
     }
     if notified.after.is_some() {
         text.push_str("; unless acknowledged");

@@ -246,7 +246,7 @@ fn recipient_row(recipient: &SelectedChannel, routing: &Routing) -> RecipientRow
     });
     let mut reason = by.collect::<Vec<_>>().join(", ");
     if !recipient.events.is_empty() {
-        reason.push_str(&format!("; {} only", recipient.events.join(", ")));
+        reason.push_str(&format!("; event filter: {}", recipient.events.join(", ")));
     }
     let (when, unless) = match recipient.after {
         None => ("immediately".to_owned(), ""),
