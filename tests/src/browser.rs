@@ -110,7 +110,8 @@ impl Browser {
         // ChromeDriver repeats an interrupted script itself.
         let is_interrupted =
             |error: &Value| self.is_webkit && INTERRUPTED.iter().any(|it| error["error"] == *it);
-        wait::until("the page stops navigating", CALL_TIMEOUT, || {
+        let description = format!("the browser runs {expression} without an interruption");
+        wait::until(&description, CALL_TIMEOUT, || {
             let result = self.try_command("execute/sync", &script);
             (!result.as_ref().is_err_and(is_interrupted)).then_some(result)
         })

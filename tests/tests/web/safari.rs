@@ -58,9 +58,9 @@ fn a_monitor_is_added_acknowledged_and_deleted_in_webkit() {
     assert_eq!(up.cli().rows(&["monitor", "list"]).len(), 0);
 }
 
-/// The test above polls pages while forms replace them.
+/// Browser tests poll a page while a form submission replaces it.
 #[test]
-fn a_script_that_a_navigation_interrupts_runs_in_the_next_page() {
+fn a_script_that_a_navigation_interrupts_runs_again() {
     let (browser, site) = (Browser::start_webkit(), Target::start());
     browser.open(&site.url());
     let reload = "new Promise(() => { sessionStorage.page = 'next'; location.reload(); })";
