@@ -11,7 +11,7 @@
 //! - A monitor's `notify` adds channels for global events. If it is empty and the project has no
 //!   routes, the default channels receive them.
 //! - A rotation stands for its channels that are on duty.
-//! - A call channel is selected only for critical incidents.
+//! - A call channel is selected only for critical incidents, and PagerDuty and Jira not for warnings.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -2,8 +2,8 @@
 //!
 //! - A silenced channel of an [`audience`] is notified when the silence ends.
 //! - An incident that has reached no channel follows the configuration until it reaches one.
-//! - A channel that is failing or disabled does not count, unless its fallback channel works. If no
-//!   recipient remains, all default channels are notified.
+//! - A channel that is failing or disabled does not count, unless its fallback channel works and
+//!   does not skip the incident. If no recipient remains, all default channels are notified.
 //!
 //! Each channel is added once, through a held entry that the incident's owner evaluates. An
 //! acknowledgment therefore cancels it.

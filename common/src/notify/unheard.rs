@@ -4,7 +4,8 @@
 //!
 //! A monitor is routed if the opening of its global incident reaches a channel through a route, an
 //! escalation step, its own `notify` or default routing. A disabled channel counts only if its
-//! fallback is enabled. Regional incidents are opt-in, so they are ignored.
+//! fallback is enabled and does not skip the incident. Regional incidents are opt-in, so they are
+//! ignored.
 //!
 //! This uses the same [`matching`] as real notifications. Results are cached for monitors that
 //! routes cannot distinguish, so thousands of monitors take milliseconds.

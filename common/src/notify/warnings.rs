@@ -6,6 +6,7 @@
 //! - An expiry warning that matches no route goes to the channels of the monitor's outages.
 //! - A warning about a partial failure that matches no route uses the routes that it would match
 //!   with the monitor's own severity.
+//! - A route does not count as a match if all its channels skip warnings.
 //! - The end of a `degraded` warning goes to exactly the channels that received it, regardless of the
 //!   current routes.
 //! - Warnings need no acknowledgment, so they do not escalate.
