@@ -263,13 +263,13 @@ fn skip_off_duty(
     if !routing.has_rotations() {
         return;
     }
-    let mut selected = routing.expand(notify);
+    let (mut selected, case) = (routing.expand(notify), Case::of(incident));
     selected.extend(selected_channels(incident, notify, routing).into_keys());
-    selected.extend(matching::steps(&Case::of(incident), routing).map(|step| step.channel));
+    selected.extend(matching::steps(&case, routing).map(|step| step.channel));
     let paged: BTreeSet<ChannelId> = messages
         .iter()
         .map(|(channel, _)| *channel)
-        .filter(|it| routing.is_working(*it))
+        .filter(|it| routing.delivers(*it, &case))
         .filter(|it| hold::while_failing(incident, (*it, Kind::Opening), routing, now).is_none())
         .collect();
     messages.retain(|&(channel, event)| {

@@ -143,6 +143,11 @@ impl Routing {
             && !self.failing.contains(&id)
     }
 
+    /// Whether a channel [works](Self::is_working) and does not [skip](Self::skips) a case.
+    pub(super) fn delivers(&self, id: ChannelId, case: &Case<'_>) -> bool {
+        self.is_working(id) && !self.skips(id, case)
+    }
+
     /// A channel's fallback channel, if it exists.
     pub(super) fn fallback(&self, channel: ChannelId) -> Option<ChannelId> {
         let fallback = self.channels.get(&channel)?.fallback?;

@@ -100,6 +100,6 @@ pub(super) fn has_entry(incident: &Incident, channel: ChannelId) -> bool {
 }
 
 fn is_reachable(channel: ChannelId, case: &Case<'_>, routing: &Routing) -> bool {
-    let works = |id: ChannelId| routing.is_working(id) && !routing.skips(id, case);
-    works(channel) || routing.fallback(channel).is_some_and(works)
+    let delivers = |id: ChannelId| routing.delivers(id, case);
+    delivers(channel) || routing.fallback(channel).is_some_and(delivers)
 }

@@ -6,7 +6,8 @@ use super::*;
 use crate::notify::dependencies::{self, Ancestor, Observed};
 use crate::notify::explain::{By, explain_incident};
 use crate::notify::message::Message;
-use crate::notify::testkit::{channel, system_incident};
+use crate::notify::service::twilio_call::TWILIO_CALL;
+use crate::notify::testkit::{channel, service_channel, system_incident};
 use crate::notify::{audience, rotation_gaps, system};
 
 const NONE: &BTreeMap<ChannelId, Overrides> = &BTreeMap::new();
@@ -198,6 +199,25 @@ fn a_widening_or_relapse_skips_the_outgoing_member_except_as_a_fallback() {
         assert_eq!(outage.entries.last().unwrap().fallback, Some(channel_id(1)));
         outage.transition(Resolved);
         assert_eq!(outage.sent(1), [("opened", 0), ("resolved", 70)]);
+    }
+}
+
+#[test]
+fn the_outgoing_member_receives_a_relapse_for_which_the_incoming_one_is_not_called() {
+    for (is_narrowed, is_notified) in [(false, false), (true, true)] {
+        let mut outage = rotating(vec![route(1, &[9])]);
+        let call = service_channel(2, &TWILIO_CALL);
+        outage.routing.channels.insert(call.id, call);
+        outage.incident.severity = Severity::Critical;
+        outage.transition(Opened);
+        outage.follow(NONE, 65);
+        assert_eq!(outage.sent(2), [("opened", 60)]);
+        if is_narrowed {
+            outage.transition(TransitionKind::Narrowed);
+        }
+        outage.follow(NONE, 70);
+        outage.transition(TransitionKind::Flapping);
+        assert_eq!(outage.sent(1).contains(&("updated", 70)), is_notified);
     }
 }
 
