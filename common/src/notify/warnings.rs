@@ -266,6 +266,14 @@ mod tests {
             .collect()
     }
 
+    fn notified_with_inherited_routes(warning: &Warning, routing: &Routing) -> Vec<u8> {
+        let http = HttpSpec::to("https://api.example.com".parse().unwrap());
+        let spec = MonitorSpec::new("api".parse().unwrap(), Kind::Http(Box::new(http)), vec![]);
+        let direct = direct_channels(warning, &spec, routing);
+        let direct: Vec<u8> = direct.iter().map(|it| it.as_bytes()[0]).collect();
+        notified_channels(warning, &direct, routing)
+    }
+
     fn route_with_events(n: u8, to: &[u8], events: &[&str]) -> Route {
         let mut route = route(n, to);
         route.events = events
@@ -319,8 +327,6 @@ mod tests {
 
     #[test]
     fn unrouted_intermittent_failures_use_the_routes_of_the_monitors_severity() {
-        let http = HttpSpec::to("https://api.example.com".parse().unwrap());
-        let spec = MonitorSpec::new("api".parse().unwrap(), Kind::Http(Box::new(http)), vec![]);
         let critical = |n, events| Route {
             severity: vec![Severity::Critical],
             ..route_with_events(n, &[n], events)
@@ -329,9 +335,7 @@ mod tests {
             let routing = routing(&[1, 2, 3], routes.to_vec());
             let mut warning = warning(SLOW, &[]);
             warning.reason.code = code;
-            let direct = direct_channels(&warning, &spec, &routing);
-            let direct: Vec<u8> = direct.iter().map(|it| it.as_bytes()[0]).collect();
-            notified_channels(&warning, &direct, &routing)
+            notified_with_inherited_routes(&warning, &routing)
         };
         let routes = [
             critical(1, &[]),
@@ -345,8 +349,6 @@ mod tests {
 
     #[test]
     fn a_route_to_a_paging_service_does_not_count_for_a_warning() {
-        let http = HttpSpec::to("https://api.example.com".parse().unwrap());
-        let spec = MonitorSpec::new("api".parse().unwrap(), Kind::Http(Box::new(http)), vec![]);
         let mut intermittent = warning(SLOW, &[]);
         intermittent.reason.code = ReasonCode::Intermittent;
         let critical = Route {
@@ -362,9 +364,7 @@ mod tests {
                 pager.disabled = disabled;
                 routing.channels.insert(pager.id, pager.clone());
                 for warning in [&warning(EXPIRING, &[]), &intermittent] {
-                    let direct = direct_channels(warning, &spec, &routing);
-                    let direct: Vec<u8> = direct.iter().map(|it| it.as_bytes()[0]).collect();
-                    assert_eq!(notified_channels(warning, &direct, &routing), expected);
+                    assert_eq!(notified_with_inherited_routes(warning, &routing), expected);
                 }
             }
         }

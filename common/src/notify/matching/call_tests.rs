@@ -34,6 +34,22 @@ fn with_call(routes: Vec<Route>) -> Routing {
     routing
 }
 
+fn heartbeat<'a>(
+    name: &'a Name,
+    labels: &'a BTreeMap<String, String>,
+    severity: Severity,
+) -> Watched<'a> {
+    Watched {
+        id: vigilmon_model::id::MonitorId::from_bytes([1; 16]),
+        command: "heartbeat",
+        name,
+        severity,
+        labels,
+        notify: &[],
+        paused: false,
+    }
+}
+
 fn numbers(channels: impl IntoIterator<Item = ChannelId>) -> Vec<u8> {
     channels.into_iter().map(|it| it.as_bytes()[0]).collect()
 }
@@ -76,15 +92,7 @@ fn no_rule_selects_a_call_channel_for_a_lower_severity_or_a_warning() {
 #[test]
 fn a_monitor_that_only_a_call_channel_matches_is_unrouted_unless_its_fallback_is_in_use() {
     let (name, labels) = (Name::parse("blog").unwrap(), BTreeMap::new());
-    let blog = Watched {
-        id: vigilmon_model::id::MonitorId::from_bytes([1; 16]),
-        command: "heartbeat",
-        name: &name,
-        severity: Severity::Warning,
-        labels: &labels,
-        notify: &[],
-        paused: false,
-    };
+    let blog = heartbeat(&name, &labels, Severity::Warning);
     let mut routing = with_call(vec![route(1, &[CALL])]);
     let unrouted = unheard([blog], &routing);
     assert!(
@@ -113,15 +121,7 @@ fn a_call_channel_counts_as_a_fallback_only_for_critical_incidents() {
     routing.channels.insert(channel_id(OTHER), channel(OTHER));
     let (name, labels) = (Name::parse("blog").unwrap(), BTreeMap::new());
     for (severity, is_covered) in [(Critical, true), (Severity::Warning, false)] {
-        let blog = Watched {
-            id: vigilmon_model::id::MonitorId::from_bytes([1; 16]),
-            command: "heartbeat",
-            name: &name,
-            severity,
-            labels: &labels,
-            notify: &[],
-            paused: false,
-        };
+        let blog = heartbeat(&name, &labels, severity);
         let is_routed = unheard([blog], &routing).names.is_empty();
 
         let mut incident = system_incident(ReasonCode::ClockOff, "agent");

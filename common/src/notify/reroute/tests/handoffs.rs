@@ -204,7 +204,7 @@ fn a_widening_or_relapse_skips_the_outgoing_member_except_as_a_fallback() {
 
 #[test]
 fn the_outgoing_member_receives_a_relapse_for_which_the_incoming_one_is_not_called() {
-    for (is_narrowed, is_notified) in [(false, false), (true, true)] {
+    for is_narrowed in [false, true] {
         let mut outage = rotating(vec![route(1, &[9])]);
         let call = service_channel(2, &TWILIO_CALL);
         outage.routing.channels.insert(call.id, call);
@@ -217,7 +217,7 @@ fn the_outgoing_member_receives_a_relapse_for_which_the_incoming_one_is_not_call
         }
         outage.follow(NONE, 70);
         outage.transition(TransitionKind::Flapping);
-        assert_eq!(outage.sent(1).contains(&("updated", 70)), is_notified);
+        assert_eq!(outage.sent(1).contains(&("updated", 70)), is_narrowed);
     }
 }
 
