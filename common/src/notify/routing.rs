@@ -234,4 +234,17 @@ mod tests {
         routing.routes.insert(route.id, route);
         assert!(routing.omits_system_incidents());
     }
+
+    #[test]
+    fn a_report_only_channel_counts_as_working_only_as_a_fallback() {
+        let (ops, customer) = (channel_id(1), channel_id(2));
+        let mut routing = routing(&[1, 2], Vec::new());
+        routing.report_only.insert(customer);
+        routing.failing.insert(ops);
+        assert!(!routing.has_working_alert_channel());
+        routing.channels.get_mut(&ops).unwrap().fallback = Some(customer);
+        assert!(routing.has_working_alert_channel());
+        routing.failing.insert(customer);
+        assert!(!routing.has_working_alert_channel());
+    }
 }

@@ -151,6 +151,24 @@ fn an_alert_survives_a_crash_escalates_and_pages_once() {
 }
 
 #[test]
+fn an_incident_lists_its_delivery_after_a_storm_of_later_alerts() {
+    // More than one page of the delivery log.
+    const STORM: usize = 520;
+    let fixture = Fixture::start();
+    let url = url(&fixture.cli);
+    assert_eq!(post(&url, [alert("First", "page")]), 200);
+    let incident = fixture.wait_for("incident.opened", "First");
+    let storm = (0..STORM).map(|it| alert(&format!("Storm{it}"), "page"));
+    assert_eq!(post(&url, storm), 200);
+    wait::until_true_slow("the storm is delivered", WAIT_TIMEOUT, || {
+        fixture.receiver.messages(HOOK).len() > STORM
+    });
+
+    let page = Visitor::operator(&fixture.up).get(&format!("/incidents/{}", incident.incident()));
+    assert!(page.body.contains("<li class=\"sent\">"), "{}", page.body);
+}
+
+#[test]
 fn invalid_requests_are_rejected_and_lost_alerts_are_reported() {
     let mut up = Up::start(&Options::coordinator());
     let cli = up
