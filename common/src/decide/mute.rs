@@ -5,7 +5,8 @@
 //! votes do not count as leaving it.
 //!
 //! The muted regions may never recover, for example behind a firewall. A [total outage](super::spread)
-//! that includes another region therefore lifts the monitor's mute, and its repair restores it.
+//! that includes another region therefore lifts the monitor's mute, and its repair restores it. The mute
+//! also ends when too few muted regions remain for a quorum, because nobody has dismissed the others.
 
 use vigilmon_model::time::Time;
 
@@ -34,32 +35,39 @@ impl MonitorState {
         self.durable.muted_regions.contains(&region.name)
     }
 
-    /// Lifts the mute of the monitor and of each region once it is no longer Down.
+    /// Lifts the mute of each region that has recovered, and that of the monitor once the dismissed outage has ended.
     pub(super) fn unmute(&mut self, now: Time) {
         let quorum = self.rules.quorum;
         let is_certain = !self.awaits_agents(now) || quorum.is_refuted(self.count.up);
-        let has_ended = (self.is_not_down() && is_certain) || quorum.is_refuted(self.count.live_up);
-        if self.durable.muted_until_not_down && has_ended {
-            self.durable.muted_until_not_down = false;
+        if (self.is_not_down() && is_certain) || quorum.is_refuted(self.count.live_up) {
+            self.unmute_monitor();
+        }
+        if self.durable.muted_regions.is_empty() {
+            return;
+        }
+        let mut muted = std::mem::take(&mut self.durable.muted_regions).into_vec();
+        let before = muted.len();
+        muted.retain(|name| {
+            let index = self.regions.iter().position(|region| region.name == *name);
+            index.is_some_and(|index| !self.has_recovered_from_mute(index))
+        });
+        if muted.len() != before {
             self.unsaved = true;
+            if !quorum.is_met(muted.iter().map(|_| 1).sum()) {
+                self.unmute_monitor();
+            }
         }
-        if !self.durable.muted_regions.is_empty() {
-            let mut muted = std::mem::take(&mut self.durable.muted_regions).into_vec();
-            let before = muted.len();
-            muted.retain(|name| {
-                let index = self.regions.iter().position(|region| region.name == *name);
-                index.is_some_and(|index| !self.has_recovered_from_mute(index))
-            });
-            self.unsaved |= muted.len() != before;
-            self.durable.muted_regions = muted.into();
-        }
+        self.durable.muted_regions = muted.into();
+    }
+
+    fn unmute_monitor(&mut self) {
+        self.unsaved |= std::mem::take(&mut self.durable.muted_until_not_down);
     }
 
     /// Lifts the monitor's mute if a region that is not muted has made the outage total. Returns since when.
     pub(super) fn unmute_if_total(&mut self, now: Time) -> Option<Time> {
         let since = self.total_outage_since(|region| !self.is_muted(region), now)?;
-        self.durable.muted_until_not_down = false;
-        self.unsaved = true;
+        self.unmute_monitor();
         Some(since)
     }
 

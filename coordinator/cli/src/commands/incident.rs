@@ -79,7 +79,7 @@ pub(crate) struct ResolveArgs {
     /// Incident ID or unique ID prefix, or the name of a monitor or heartbeat with an open incident
     id: String,
     /// Resolve the incident even if the monitor is still down. No new incident opens until the
-    /// monitor leaves the down state or the outage spreads to all regions. A heartbeat alerts again
+    /// failing regions recover or the outage spreads to all regions. A heartbeat alerts again
     /// at its next missed run. If a ping was missing, that takes at least an hour
     #[arg(long)]
     force: bool,

@@ -181,6 +181,49 @@ fn a_dismissed_region_alerts_again_only_after_ten_minutes_of_passes() {
 }
 
 #[test]
+fn an_outage_that_outlasts_the_dismissed_regions_pages_once() {
+    for (monitor, [dismissed, grown, moved, repaired]) in [
+        (
+            with_quorum_any(monitor(3)),
+            [BLOCKED, "down down up", "up down up", "up up up"],
+        ),
+        (
+            monitor(5),
+            [
+                "down down down up up",
+                "down down down down up",
+                "up down down down up",
+                "up up up up up",
+            ],
+        ),
+    ] {
+        for has_restart in [false, true] {
+            let mut world = forced(monitor.clone(), dismissed);
+            world.vote_for(5 * MINUTE, grown);
+            world.vote_for(9 * MINUTE, moved);
+            assert_eq!(world.transitions(), [], "{moved}");
+            if has_restart {
+                world.restart();
+            }
+            world.vote_for(12 * MINUTE, moved);
+            assert_eq!(world.transitions(), [Opened], "{moved}");
+            assert_eq!(world.scope(), Some(Scope::Global));
+            world.vote_for(60 * MINUTE, moved);
+            assert_eq!(world.transitions(), [], "{moved}");
+            world.vote_for(2 * MINUTE, repaired);
+            assert_eq!(world.transitions(), [Resolved], "{moved}");
+        }
+    }
+}
+
+#[test]
+fn a_mute_continues_while_the_remaining_dismissed_regions_meet_the_quorum() {
+    let mut world = forced(with_quorum_any(monitor(3)), "down down up");
+    world.vote_for(60 * MINUTE, "up down down");
+    assert_eq!(world.transitions(), []);
+}
+
+#[test]
 fn a_total_outage_lifts_a_mute_only_if_it_outlasts_the_silence() {
     let mut world = forced(with_quorum_any(monitor(3)), BLOCKED);
     silenced(&mut world, &[(4 * MINUTE, ALL_DOWN), (30, BLOCKED)]);

@@ -114,7 +114,7 @@ pub(super) fn resolved_while_down(ctx: &Operator) -> Option<Finding> {
     names.sort_unstable();
     (!names.is_empty()).then(|| {
         let text = format!(
-            "still down, and this outage cannot alert again because it was resolved manually: {}",
+            "resolved manually, and cannot alert again until the outage ends or spreads to all regions: {}",
             abbreviated(names.iter().map(String::as_str))
         );
         finding(
