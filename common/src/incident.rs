@@ -437,7 +437,7 @@ pub struct SystemFacts {
     pub project: ProjectId,
 }
 
-/// The maximum number of affected names in a system incident. The summary mentions the rest.
+/// The maximum number of affected names in a system incident.
 pub const AFFECTED_MAX: usize = 50;
 
 /// An event in an incident's timeline.

@@ -12,7 +12,7 @@ use crate::storage::disk::Level;
 
 /// How long an unclean start counts.
 pub const WINDOW: Duration = Duration::from_mins(15);
-/// Two power losses are no loop.
+/// Two power losses must not count as a loop.
 const STARTS_MIN: usize = 3;
 
 /// The times of the recent starts that followed an unclean shutdown, oldest first.

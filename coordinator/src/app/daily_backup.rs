@@ -15,7 +15,7 @@ pub(super) async fn run(backups: Arc<AutoBackups>, engine: Handle) -> anyhow::Re
         engine.metrics().set_backup_failing(backups.is_failing());
         tokio::time::sleep(CHECK_INTERVAL).await;
         // An installation that was emptied by mistake must not replace its backups.
-        if engine.is_empty() {
+        if engine.is_installation_empty() {
             continue;
         }
         let checkpoint = async {

@@ -166,7 +166,7 @@ impl OutageTracker {
         }
         self.routing = stored_routing(loaded, settings.borrow().link_base(), clock);
         self.apply(Input::ChannelsLoaded);
-        if self.alert.is_restored()
+        if self.alert.needs_recipients()
             && let Some(recipients) = self.recipients()
         {
             self.alert.adopt_restored(recipients);

@@ -114,7 +114,7 @@ impl OutageAlert {
     }
 
     /// Whether a [restored](Self::restore) outage still lacks its recipients.
-    pub(super) const fn is_restored(&self) -> bool {
+    pub(super) const fn needs_recipients(&self) -> bool {
         self.restored.is_some() && self.unstored.is_none()
     }
 

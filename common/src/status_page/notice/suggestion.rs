@@ -50,7 +50,7 @@ impl PageDetails {
         let (notices, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| {
             (name.is_some() && it.has_title(name.as_deref())) || self.lists(it, own)
         });
-        // So may be one without an update since the incident began, and that problem may continue.
+        // A notice without an update since the incident began may be about another problem, which continues.
         let is_recovery = |it: &&Notice<'_>| recovered_at.is_some() && it.current.at >= started_at;
         let notice = notices
             .iter()

@@ -225,15 +225,21 @@ impl CompactConfiguration {
     }
 
     pub fn gaps(&self, now: Time) -> Gaps {
+        self.gaps_at_least(Severity::Info, &self.routing(), now)
+    }
+
+    /// Like [`Self::gaps`], but omits the monitors and heartbeats with a lower severity.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn gaps_at_least(&self, severity: Severity, routing: &Routing, now: Time) -> Gaps {
         let monitors = self.monitors.values().map(AsRef::as_ref);
         let heartbeats = self.heartbeats.values().map(AsRef::as_ref);
-        let (routing, overrides) = (&self.routing(), &self.overrides);
         Gaps::find(
             monitors,
             heartbeats,
-            Severity::Info,
+            severity,
             routing,
-            overrides,
+            &self.overrides,
             now,
         )
     }

@@ -69,7 +69,7 @@ pub struct ProjectState {
     pub(crate) applying: Arc<Mutex<()>>,
     /// Held from reading a resolved incident until it is archived or its comment is committed.
     pub(crate) archiving: Arc<Mutex<()>>,
-    /// Its time, and its number of alerts or its error.
+    /// The time of the last request, and its number of alerts or its error.
     pub(crate) last_incoming_request: std::sync::Mutex<Option<(Time, Result<usize, String>)>>,
 }
 

@@ -7,7 +7,7 @@ use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::gaps::{Gaps, is_system_routed, shares_system_incidents};
+use vigilmon_common::notify::gaps::{is_system_routed, shares_system_incidents};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{OutboxEntry, RowState};
 use vigilmon_common::notify::service::jira::{JIRA, OPSGENIE_END, uses_opsgenie};
@@ -246,18 +246,7 @@ pub(super) fn alarms(
 
 /// The channels that no route uses, and the warnings that reach no channel.
 fn gaps(configuration: &CompactConfiguration, routing: &Routing, now: Time) -> Vec<Finding> {
-    let at_least = |severity: Severity| {
-        let monitors = configuration.monitors.values().map(AsRef::as_ref);
-        let heartbeats = configuration.heartbeats.values().map(AsRef::as_ref);
-        Gaps::find(
-            monitors,
-            heartbeats,
-            severity,
-            routing,
-            &configuration.overrides,
-            now,
-        )
-    };
+    let at_least = |severity| configuration.gaps_at_least(severity, routing, now);
     let urgent = at_least(Severity::Warning);
     let info = at_least(Severity::Info).since(&urgent);
     let mut found = Vec::new();

@@ -208,7 +208,7 @@ impl Handle {
             });
         }
         // An installation without channels may alert through its metrics.
-        self.is_empty().then_some(AlertingFault {
+        self.is_installation_empty().then_some(AlertingFault {
             reason: "there is no monitor, heartbeat or alert channel",
             remedy: "check the data directory or database, or add a channel",
         })
@@ -218,7 +218,7 @@ impl Handle {
     /// with a channel, because viewing a page creates it.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub fn is_installation_empty(&self) -> bool {
         self.context.projects.all().iter().all(|project| {
             let directory = project.directory.read();
             directory.monitor_count() + directory.heartbeat_count() == 0

@@ -46,7 +46,7 @@ pub(crate) struct Owner {
     started: (Time, Duration),
     ticked_at: Time,
     /// The alerts of this batch whose text has changed.
-    retexted: Vec<(ProjectId, MonitorId)>,
+    changed_texts: Vec<(ProjectId, MonitorId)>,
 }
 
 impl Owner {
@@ -79,7 +79,7 @@ impl Owner {
             opened: 0,
             started,
             ticked_at: now.steady,
-            retexted: Vec::new(),
+            changed_texts: Vec::new(),
         };
         (owner, receiver)
     }
@@ -117,8 +117,8 @@ impl Owner {
             }
             self.reroute(now, &mut out);
             out.commit(&self.context, |_| None).await?;
-            let retexted = std::mem::take(&mut self.retexted);
-            out.publish(&self.context, || self.publish_texts(retexted));
+            let changed_texts = std::mem::take(&mut self.changed_texts);
+            out.publish(&self.context, || self.publish_texts(changed_texts));
         }
     }
 
@@ -248,7 +248,7 @@ impl Owner {
                         out.put(open.clone());
                         project.reroutes.add(id);
                     }
-                    (Effect::Text, _) => self.retexted.push((project_id, id)),
+                    (Effect::Text, _) => self.changed_texts.push((project_id, id)),
                     (Effect::Held | Effect::Relapsed, None) => {}
                 }
             }

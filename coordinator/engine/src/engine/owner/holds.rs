@@ -85,10 +85,11 @@ impl MonitorEntry {
         let is_planned = routing.is_in_maintenance(&spec.name, &spec.labels, spec.severity, now);
         self.state.set_in_maintenance(is_planned);
         let open = self.state.incident();
-        let exists = open.is_some_and(|it| feedback::has_global_only_recipient(it, &routing));
+        let has_recipient =
+            open.is_some_and(|it| feedback::has_global_only_recipient(it, &routing));
         let outage = Case::outage(&spec.name, &spec.labels, spec.severity);
         let is_silenced = feedback::defers_page(&outage, open, &routing, now);
-        self.state.set_global_only_recipient(exists);
+        self.state.set_global_only_recipient(has_recipient);
         self.state.set_silenced(is_silenced, now);
     }
 }

@@ -30,7 +30,7 @@ const NAMED_MAX: usize = 3;
 struct IncomingPage {
     frame: Frame,
     silences: Silences,
-    /// Its time, and its number of alerts or its error.
+    /// The time of the last request, and its number of alerts or its error.
     last_request: Option<(HtmlTime, Result<usize, String>)>,
     /// The channels that a critical alert without labels notifies immediately.
     recipients: BTreeSet<String>,
