@@ -171,7 +171,7 @@ fn a_notice_that_outlasts_its_incident_stays_reachable_from_the_overview_and_the
     let page = operator
         .get("/publish/pages/acme")
         .shows("This cannot be undone.");
-    assert_eq!(page.body.matches("This reopens the notice").count(), 1);
+    assert_eq!(page.body.matches("The notice then reopens").count(), 1);
 
     ok(&cli, "status-page add other --title Other --monitors pay");
     for (page, line) in [

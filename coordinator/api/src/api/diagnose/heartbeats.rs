@@ -6,8 +6,8 @@ use vigilmon_proto::v1::{Finding, FindingLevel};
 use super::{Operator, finding, limited};
 
 const REMEDY: &str = "if the job has run, request its ping URL (`vigilmon heartbeat show NAME`) with \
-    `curl -i` from the job's host; a redirect means that a proxy intercepts it, or that the public URL \
-    is wrong";
+    `curl -i` from the job's host, which counts as a successful run; a redirect means that a proxy \
+    intercepts it, or that the public URL is wrong";
 
 pub(super) async fn never_pinged(ctx: &Operator) -> Vec<Finding> {
     let new = {
