@@ -199,6 +199,8 @@ fn an_outage_that_outlasts_the_dismissed_regions_pages_once() {
     ] {
         for has_restart in [false, true] {
             let mut world = forced(monitor.clone(), dismissed);
+            world.vote_for(60 * MINUTE, dismissed);
+            let grew = world.now;
             world.vote_for(5 * MINUTE, grown);
             world.vote_for(9 * MINUTE, moved);
             assert_eq!(world.transitions(), [], "{moved}");
@@ -206,6 +208,7 @@ fn an_outage_that_outlasts_the_dismissed_regions_pages_once() {
                 world.restart();
             }
             world.vote_for(12 * MINUTE, moved);
+            assert!(world.last_incident().started_at >= grew, "{moved}");
             assert_eq!(world.transitions(), [Opened], "{moved}");
             assert_eq!(world.scope(), Some(Scope::Global));
             world.vote_for(60 * MINUTE, moved);
