@@ -46,8 +46,8 @@ impl Loss {
                  that fire for very many series, set `group_by: ['...']` in the sender, and remove its `max_alerts`"
             }
             Self::PreviousKey => {
-                "incoming alerts were rejected, because a sender still uses the previous URL; give it the URL \
-                 from `vigilmon incoming url`, or, if that URL has leaked, rotate again to ignore it"
+                "incoming alerts were rejected, because a sender still uses the previous URL; update it, or \
+                 rotate the URL again if it has leaked"
             }
             Self::Unrouted => {
                 "no channel was notified of a critical incoming alert; review the routes for the label `incoming=true`"
@@ -127,7 +127,10 @@ impl Losses {
         Some(Cause {
             code: ReasonCode::AlertsUnreported,
             about: loss.about().to_owned(),
-            summary: loss.summary().to_owned(),
+            summary: format!(
+                "{}; this resolves an hour after the last occurrence",
+                loss.summary()
+            ),
             affected: report.names.iter().cloned().collect(),
             since: report.joined,
             project,
