@@ -254,7 +254,7 @@ impl MonitorState {
             };
         }
         if self.durable.muted_until_not_down {
-            return "resolved manually; alerts again after a recovery or if the outage spreads everywhere"
+            return "resolved manually; alerts again if the outage recurs, moves or spreads to all regions"
                 .to_owned();
         }
         if let Some((since, until)) = self.durable.flapping.held_since.zip(self.held_until()) {

@@ -79,8 +79,8 @@ pub(crate) struct ResolveArgs {
     /// Incident ID or unique ID prefix, or the name of a monitor or heartbeat with an open incident
     id: String,
     /// Resolve the incident even if the monitor is still down. No new incident opens until the
-    /// failing regions recover or the outage spreads to all regions. A heartbeat alerts again
-    /// at its next missed run. If a ping was missing, that takes at least an hour
+    /// outage recurs, moves to other regions or spreads to all. A heartbeat alerts again at its
+    /// next missed run. If a ping was missing, that takes at least an hour
     #[arg(long)]
     force: bool,
 }

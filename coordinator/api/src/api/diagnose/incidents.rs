@@ -114,7 +114,7 @@ pub(super) fn resolved_while_down(ctx: &Operator) -> Option<Finding> {
     names.sort_unstable();
     (!names.is_empty()).then(|| {
         let text = format!(
-            "resolved manually, and cannot alert again until the outage ends or spreads to all regions: {}",
+            "still down, but resolved manually, and alerts again only if the outage recurs, moves or spreads to all regions: {}",
             abbreviated(names.iter().map(String::as_str))
         );
         finding(
