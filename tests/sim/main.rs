@@ -108,6 +108,7 @@ const REGRESSIONS: &[u64] = &[
     11_000_582, // a clock that was set forward shortened the flapping hold of a narrowed incident
     11_000_602, // the oracle counted a held regional opening as a page
     11_002_380, // after the clock was set back, an ancestor's old incident held a dependent indefinitely
+    12_001_712, // the drill counted its ten minutes of passes from before a relapse had paged
 ];
 /// The minimum coverage of the default seeds, so that the oracles cannot pass vacuously.
 const HOURS_MIN: f64 = 1000.0;

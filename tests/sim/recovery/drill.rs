@@ -47,7 +47,14 @@ impl Recovery<'_> {
             let partial = self.fail_hosts(&monitors, Some(region));
             outages.into_iter().for_each(|it| self.end_fault(it));
             let longest_window = monitors.iter().map(|(_, spec)| window(spec)).max();
-            sleep(PARTIAL_OUTAGE + longest_window.unwrap_or_default() * 2).await;
+            let passing = PARTIAL_OUTAGE + longest_window.unwrap_or_default() * 2;
+            let began = sim.now();
+            sleep(passing).await;
+            // The partial outage can page as a relapse, and the ten minutes of passes count from that page.
+            let was_paged = |monitor| sim.record().pages.was_paged(monitor, began..sim.now());
+            if monitors.iter().any(|(it, _)| was_paged(*it)) {
+                sleep(passing).await;
+            }
             self.drain_outbox().await;
             outages = self.page_for_outage(&monitors).await;
             outages.extend(partial);
