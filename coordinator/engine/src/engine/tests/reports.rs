@@ -137,11 +137,15 @@ async fn a_report_lists_what_is_still_down_after_a_forced_resolution() {
     };
     let backup = fixture.create("backup", heartbeat).await;
     fixture.channel("mail").await;
-    set_report(fixture, "acme").await;
+    let channel = set_report(fixture, "acme").await;
+    let basis = Basis::read(&fixture.engine.directory.read(), channel.id).unwrap();
     let listed_next_day = async |outcome: Outcome| {
-        fixture.clock.advance(DAY);
+        // The engine's own task may create the report as soon as it is due, so the results come first.
+        let due = basis.schedule().next_due(fixture.now());
+        fixture.clock.advance(due.since(fixture.now()) - secs(90));
         world.report_for(secs(60), &vec![outcome; 3]).await;
         fixture.settle().await;
+        fixture.clock.advance(secs(30));
         let latest = reports(fixture).await.pop().unwrap();
         let report = Body::from_json(&latest.body).unwrap().data.report;
         let mut names = report.unwrap().down;
