@@ -4,8 +4,8 @@
 //! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`,
 //! `format-12` from `0d6d98a`, `format-17` from `56c8854`, `format-22` from `82eaba6`, `format-26` from
 //! `7cf6d0c`, `format-29` from `43885c5`, `format-33` from `68f9566`, `format-35` from `f0a2c6d`,
-//! `format-36` from `eb842c0` and `format-37` from `cea7d0e`. `format-5` has agent tokens only, as a data
-//! directory and as a PostgreSQL dump. Nothing listens at the addresses in them.
+//! `format-36` from `eb842c0`, `format-37` from `cea7d0e` and `format-41` from `d1a0039`. `format-5` has
+//! agent tokens only, as a data directory and as a PostgreSQL dump. Nothing listens at the addresses in them.
 
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Display};
@@ -35,6 +35,8 @@ use crate::agents::join_tokens::{connected, start_named};
 use crate::alerting::incident_context::without_context;
 use crate::cli::restoration::applied;
 use crate::fixture::WAIT_TIMEOUT;
+
+mod format_41;
 
 /// Fields that change by themselves while the coordinator runs.
 const LIVE: &[&str] = &[
@@ -159,12 +161,13 @@ fn assert_same_settings(recorded: &Value, cli: &Cli) {
             .unwrap();
         assert_eq!(now["paused"] == true, monitor["status"] == "paused");
     }
-    let export = cli.ok(&["export"]).replace("  paused: true\n", "");
+    let without_paused = |export: &str| export.replace("  paused: true\n", "");
+    let export = without_paused(&cli.ok(&["export"]));
     // Nor did they export silences and maintenance windows, which come last.
     let end = export
         .find("\nsilences:\n")
         .map_or(export.len(), |at| at + 1);
-    let before = recorded["export"].as_str().unwrap();
+    let before = without_paused(recorded["export"].as_str().unwrap());
     match before.contains("\nsilences:\n") {
         true => assert_eq!(export, before),
         false => assert_eq!(&export[..end], before),

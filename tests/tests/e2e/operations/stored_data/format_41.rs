@@ -1,0 +1,103 @@
+//! The sample of format 41. Its `config.yaml` created the configuration, and has values that new
+//! input may not have, or that are masked. They must keep working, also in the unchanged file.
+
+use reqwest::Method;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use vigilmon_tests::up::Up;
+use vigilmon_tests::{background, wait};
+
+use super::{
+    assert_same_objects, assert_same_settings, recorded_output, restored, sample, starting_at,
+    unpacked,
+};
+use crate::cli::restoration::applied;
+use crate::fixture::WAIT_TIMEOUT;
+
+/// Shortly after the sample's coordinator was stopped.
+const STOPPED: &str = "2027-01-05T10:49:00Z";
+
+fn directory_and_backup() -> [TempDir; 2] {
+    [unpacked(41), restored(41)]
+}
+
+fn posts(page: &Value) -> Vec<[Value; 5]> {
+    let posts = page["posts"].as_array().unwrap().iter();
+    let fields = ["number", "title", "status", "text", "at"];
+    posts.map(|it| fields.map(|key| it[key].clone())).collect()
+}
+
+#[test]
+fn the_settings_posts_and_incidents_are_complete() {
+    let recorded = recorded_output(41);
+    for directory in directory_and_backup() {
+        let up = Up::start_in(directory, &starting_at(STOPPED));
+        let cli = up.cli();
+        assert_same_settings(&recorded, &cli);
+        assert_eq!(
+            cli.ok(&["export", "--show-secrets"]),
+            recorded["export_with_secrets"]
+        );
+        for (list, command) in [
+            ("heartbeats", "heartbeat"),
+            ("incidents", "incident"),
+            ("maintenance", "maintenance"),
+        ] {
+            assert_same_objects(&recorded[list], &cli.rows(&[command, "list"]));
+        }
+        let stored = posts(&cli.json(&["status-page", "show", "acme"]));
+        assert_eq!(stored.len(), 130);
+        assert_eq!(stored, posts(&recorded["status_page"]));
+    }
+}
+
+#[test]
+fn the_firing_alert_resolves_and_the_muted_monitor_stays_muted() {
+    let recorded = recorded_output(41);
+    let mut incidents = recorded["incidents"].as_array().unwrap().iter();
+    let firing = incidents.find(|it| it["status"] == "open").unwrap();
+    let url: reqwest::Url = recorded["incoming_url"].as_str().unwrap().parse().unwrap();
+    let labels = json!({"alertname": "DiskFull", "instance": "db-1:9100", "severity": "critical"});
+    let body = json!({"alerts": [{"status": "resolved", "labels": labels}]}).to_string();
+    for directory in directory_and_backup() {
+        let up = Up::start_in(directory, &starting_at(STOPPED));
+        let cli = up.cli();
+        let status =
+            || cli.json(&["incident", "show", firing["id"].as_str().unwrap()])["status"].clone();
+        assert_eq!(status(), "open");
+        let url = up.url(url.path());
+        background::send(Method::POST, &url, "application/json", body.as_bytes()).unwrap();
+        assert_eq!(status(), "resolved");
+
+        // Both targets are gone, and have the same interval.
+        let show = |name| cli.json(&["monitor", "show", name]);
+        wait::until_true_slow("both monitors fail", WAIT_TIMEOUT, || {
+            let muted = show("muted");
+            let mut regions = muted["regions"].as_array().unwrap().iter();
+            regions.all(|it| it["reason"].to_string().contains("refused"))
+                && show("api")["incident"].is_string()
+        });
+        assert_eq!(show("muted")["incident"], Value::Null);
+    }
+}
+
+#[test]
+fn the_original_file_and_the_exports_apply_without_changes() {
+    let recorded = recorded_output(41);
+    let file = sample(41, "config.yaml");
+    let options = starting_at(STOPPED).args(&["-f", file.to_str().unwrap()]);
+    for directory in directory_and_backup() {
+        let up = Up::start_in(directory, &options);
+        let cli = up.cli();
+        for text in [
+            std::fs::read_to_string(&file).unwrap(),
+            recorded["export"].as_str().unwrap().to_owned(),
+            recorded["export_with_secrets"].as_str().unwrap().to_owned(),
+            cli.ok(&["export"]),
+            cli.ok(&["export", "--show-secrets"]),
+        ] {
+            assert_eq!(applied(&cli, &text, "").out, "no changes\n", "{text}");
+        }
+        assert_same_settings(&recorded, &cli);
+    }
+}
