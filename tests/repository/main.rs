@@ -10,7 +10,6 @@ mod determinism;
 mod files;
 mod layers;
 mod links;
-mod released;
 mod style;
 mod text;
 

@@ -12,5 +12,4 @@ mod form_client;
 mod heartbeats;
 mod operations;
 mod regions_with_dns;
-mod released_paths;
 mod status_pages;
