@@ -121,8 +121,6 @@ pub use view::{RegionView, Status, StatusSummary, View};
 use backstop::Backstop;
 use durable::CompactDurable;
 use facts::Facts;
-#[doc(hidden)]
-pub use interface::LastStatus as Said;
 use region::{Count, RegionState};
 use rounds::Round;
 use rules::Rules;

@@ -44,8 +44,6 @@ mod scheduled;
 pub(crate) mod snapshot;
 mod up_spans;
 
-#[doc(hidden)]
-pub use self::VoteState as Standing;
 pub use dependencies::{Confirmation, Dependencies, Hold, HoldPhase};
 pub use filter::IncidentFilter;
 #[doc(hidden)]

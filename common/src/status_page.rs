@@ -39,8 +39,6 @@ pub use post::post_text;
 pub(crate) use post::public_text;
 pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, notices, open_notice, text};
 #[doc(hidden)]
-pub use status::PageEntryStatus as Standing;
-#[doc(hidden)]
 pub use status::{EntryStatus, Inactivity};
 pub use status::{PageEntryStatus, PublicStatus};
 

@@ -20,10 +20,6 @@ pub mod demo {
 }
 
 pub mod engine {
-    #[doc(hidden)]
-    pub use vigilmon_engine::engine::DesiredConfiguration as Wanted;
-    #[doc(hidden)]
-    pub use vigilmon_engine::engine::PageEntryStatus as Standing;
     pub use vigilmon_engine::engine::{
         Actor, AgentState, AgentView, Arrival, CREATED_BY, CREATED_BY_SLUG_MAX, CheckRow,
         CheckTarget, CommandError, Configuration, DesiredConfiguration, Directory, Handle,
@@ -68,8 +64,8 @@ pub mod store {
         DiskHistory, DiskState, Entry, EventRecord, FORMAT, Health, HistoryNo, HistoryRecord,
         HistoryStore, KeptMessage, OpenError, Opened, PendingId, PendingRecord, PingKeyRecord,
         Plain, RefusalRecord, RegionRecord, RegionResult, ResultQuery, Role, RowId, SEAL_AGE,
-        SUMMARY_AGE, Seal, SealError, SledState, State, StateStore, StoreError, StoredPing, Stores,
-        open, open_allowing_missing_history,
+        SUMMARY_AGE, Seal, SealError, State, StateStore, StoreError, StoredPing, Stores, open,
+        open_allowing_missing_history,
     };
     pub mod backup {
         pub use vigilmon_store::backup::{Backup, RestoreError, of, of_running, read, write};

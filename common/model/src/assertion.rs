@@ -9,8 +9,6 @@ mod path_guard;
 mod pattern;
 pub mod white_space;
 
-#[doc(hidden)]
-pub use evaluate::CheckedResponse as Answer;
 pub use evaluate::{CheckedResponse, Needed, Verdict, judge, judge_latency, judge_masked, needed};
 pub use json::{Held, InvalidJsonAssertion, JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
 pub use path_guard::{PATH_MAX, Refused};

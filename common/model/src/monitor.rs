@@ -26,10 +26,6 @@ mod kind;
 mod misread_login;
 mod status_set;
 
-#[doc(hidden)]
-pub use check_hash::CheckHash as Meaning;
-#[doc(hidden)]
-pub use check_hash::CheckHasher as MeaningBytes;
 pub use check_hash::{CheckHash, CheckHasher};
 #[doc(hidden)]
 pub use compact::{CompactKind, CompactMonitor, CompactSpec, SharedSettings};

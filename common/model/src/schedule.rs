@@ -37,8 +37,6 @@ pub use assignment::{Assignment, CheckSpec};
 #[doc(hidden)]
 pub use compact::CompactAssignment;
 pub use concurrency::{Limits, SCRIPTS_DEFAULT};
-#[doc(hidden)]
-pub use events::CheckRequest as Ask;
 pub use events::{
     CheckRequest, DueRun, Effect, Input, Load, NO_MONITOR, Now, Refusal, Target, Ticket,
 };

@@ -15,8 +15,6 @@ use vigilmon_model::plural::counted;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::{redact, scalar, text};
 
-#[doc(hidden)]
-pub use self::Sourced as Given;
 use crate::files;
 
 /// The size limit of a config file, which is typically a few kilobytes.

@@ -73,8 +73,6 @@ mod waiting;
 use channel_failures::Hold;
 use context::Context;
 pub use effects::{Change, Effects, Input, Report};
-#[doc(hidden)]
-pub use outcome::DeliveryOutcome as Answer;
 pub use outcome::{
     Attempted, DeliveryOutcome, Failure, FailureKind, RETRY_MAX, RETRY_MIN, Refusal, backoff,
 };

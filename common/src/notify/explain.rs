@@ -10,8 +10,6 @@ use std::time::Duration;
 use vigilmon_model::id::{ChannelId, RouteId};
 use vigilmon_model::monitor::{Kind, Monitor, MonitorSpec, Severity};
 
-#[doc(hidden)]
-pub use self::SelectedChannel as Heard;
 use crate::heartbeat::Heartbeat;
 use crate::incident::{Incident, Scope};
 use crate::notify::channel::{Route, event};

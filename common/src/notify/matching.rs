@@ -21,8 +21,6 @@ use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::{Name, is_same};
 use vigilmon_model::time::Time;
 
-#[doc(hidden)]
-pub use self::SelectionRule as Picker;
 use crate::incident::{Incident, NotifiedChannel, Scope, Subject};
 use crate::notify::channel::{Route, event};
 use crate::notify::routing::Routing;

@@ -7,8 +7,6 @@ use vigilmon_model::identity::digest_key;
 use vigilmon_model::name::Region;
 use vigilmon_model::time::Time;
 
-#[doc(hidden)]
-pub use self::OutboxEntry as Row;
 use crate::notify::dependencies::HELD_BY;
 pub use vigilmon_model::identity::{Purpose, RowSubject};
 

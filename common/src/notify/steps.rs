@@ -25,8 +25,6 @@ use vigilmon_model::identity::notification_key;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 
-#[doc(hidden)]
-pub use self::MergedEscalation as Wanted;
 use crate::incident::{
     Incident, IncidentStatus, NotifiedChannel, Subject, Transition, TransitionKind,
 };

@@ -19,8 +19,6 @@ use vigilmon_model::monitor::{CompactMonitor, Monitor, Severity};
 use vigilmon_model::name::Name;
 use vigilmon_model::shell::shell_word;
 
-#[doc(hidden)]
-pub use self::Unrouted as Unheard;
 use crate::heartbeat::Heartbeat;
 use crate::notify::channel::event;
 use crate::notify::matching::{Case, asks_for, picks};

@@ -89,9 +89,6 @@ pub use loaded::Loaded;
 pub use open::{OpenError, Opened, open, open_allowing_missing_history, open_compact, recover};
 pub use record::{Plain, Seal, SealError};
 
-/// The name of [`DiskState`] in the first release.
-pub type SledState = DiskState;
-
 /// The format version of stored records. Increment it with every change to their protobuf messages.
 /// A coordinator never becomes leader of a database with an unknown format, because it would drop
 /// unknown fields.

@@ -40,8 +40,6 @@ pub use sync::SNAPSHOT_PART;
 pub use validation::{KEPT_FOR, ResultValidator};
 
 use sync::{InTransit, Transfer};
-#[doc(hidden)]
-pub use validation::ResultValidator as Judge;
 
 /// The most unacknowledged results per agent. At a round trip of 10 ms, this allows 400,000 per second.
 pub const CREDITS: u32 = 4096;

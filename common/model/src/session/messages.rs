@@ -4,10 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use self::CloseReason as Leave;
-#[doc(hidden)]
-pub use self::Keepalive as Pulse;
 use crate::id::{AgentId, BootId, Epoch, MonitorId, SessionId};
 use crate::monitor::CheckHash;
 use crate::name::{Name, Region};

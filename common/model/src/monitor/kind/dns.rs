@@ -33,8 +33,6 @@ mod explain;
 mod record;
 
 pub use draft::DnsDraft;
-#[doc(hidden)]
-pub use record::ExpectedRecord as Answer;
 pub use record::{Data, ExpectedRecord, Record};
 
 pub(super) const PORT: u16 = 53;
