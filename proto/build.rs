@@ -94,9 +94,7 @@ fn rpc_table(public: &FileDescriptorSet) -> String {
         }
         table += "}\n";
     }
-    format!(
-        "#[doc(hidden)] #[macro_export] macro_rules! with_rpcs {{ ($m:ident) => {{ $m! {{ {table} }} }} }}"
-    )
+    format!("#[macro_export] macro_rules! with_rpcs {{ ($m:ident) => {{ $m! {{ {table} }} }} }}")
 }
 
 /// One line per documented element of our files: its full name and the paragraphs of its comment,

@@ -96,25 +96,18 @@ mod warnings;
 mod tests;
 
 pub use advice::{advice, all_advice, detection_bound, detection_time};
-#[doc(hidden)]
 pub use advice::{current_advice, quorum_advice};
-#[doc(hidden)]
 pub use backstop::Unreported;
 pub use constants::Constants;
-#[doc(hidden)]
 pub use declined::{Decline, PassedRegions};
 pub use flapping::Flapping;
 pub(crate) use inconclusive::is_fault;
-#[doc(hidden)]
 pub use interface::Checks;
 pub use interface::{AgentStatus, CheckNow, Durable, DurableOf, Effect, Input, LastStatus};
-#[doc(hidden)]
 pub use issues::{AgentIssue, AgentIssueKind};
 pub use outvoted::Outvoted;
-#[doc(hidden)]
 pub use pending::PendingOutage;
 pub use readings::Readings;
-#[doc(hidden)]
 pub use remarks::Remarks;
 pub use view::{RegionView, Status, StatusSummary, View};
 
@@ -223,7 +216,6 @@ impl MonitorState {
     }
 
     /// Like [`Self::with_constants`], without a copy of the monitor.
-    #[doc(hidden)]
     #[must_use]
     pub fn sharing(
         monitor: &Arc<CompactMonitor>,
@@ -332,7 +324,6 @@ impl MonitorState {
     }
 
     /// Replaces the copy of the monitor that [`Input::Saved`] created with the caller's, which is equal.
-    #[doc(hidden)]
     pub fn share_monitor(&mut self, monitor: &Arc<CompactMonitor>) {
         self.facts = Facts(Arc::clone(monitor));
     }
@@ -397,7 +388,6 @@ impl MonitorState {
     }
 
     /// Updates [`Self::next_wake`] after renewed votes, which is much cheaper than a tick.
-    #[doc(hidden)]
     pub fn postpone_wake(&mut self, now: Time) {
         if self.steady && !self.unsaved && !self.is_replaying && now < self.wake {
             self.wake = self.next_due(now);

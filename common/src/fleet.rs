@@ -3,24 +3,18 @@
 
 pub mod assignment;
 pub mod budget;
-#[doc(hidden)]
 pub mod built_in;
 pub mod capacity;
 pub mod coverage;
-#[doc(hidden)]
 pub mod crash_loop;
-#[doc(hidden)]
 pub mod never_pinged;
 pub mod outdated;
-#[doc(hidden)]
 pub mod overload;
-#[doc(hidden)]
 pub mod pending;
 pub mod pool;
 pub mod presence;
 pub mod quarantine;
 pub mod skew;
-#[doc(hidden)]
 pub mod stages;
 pub mod system;
 pub mod unjudged;

@@ -47,10 +47,8 @@ mod tests;
 pub use availability::{Availability, GAP_MAX, Gap, Intake, MARK_EVERY, SET_BACK_MIN};
 pub use bodies::Bodies;
 pub use deadlines::{Deadlines, Due, FIRES_AFTER};
-#[doc(hidden)]
 pub use disruptions::Disruptions;
 pub use draft::HeartbeatDraft;
-#[doc(hidden)]
 pub use draft::proposed_grace;
 pub use early_ends::{EarlyEnd, EarlyEnds};
 pub use fields::fields;
@@ -66,7 +64,6 @@ pub use report::{Report, Unclear};
 pub use schedule::{Cron, Expected, InvalidSchedule, Schedule, Spelling, TIME_ZONE_DEFAULT};
 pub use slug::{is_slug, slug, slug_in_url, slug_taken};
 pub use state::HeartbeatState;
-#[doc(hidden)]
 pub use token::is_uuid;
 pub use token::{
     GENERATED_TOKEN_LEN, check_ping_token, is_ping_token, ping_token_problem, ping_token_taken,
@@ -135,7 +132,6 @@ pub struct HeartbeatSpec {
 
 impl HeartbeatSpec {
     /// When the first ping after `since` would be missed.
-    #[doc(hidden)]
     #[must_use]
     pub fn first_deadline(&self, since: Time) -> Option<Time> {
         let due = match &self.schedule {
@@ -146,7 +142,6 @@ impl HeartbeatSpec {
     }
 
     /// A specification with the default settings, for callers that set the fields without validation.
-    #[doc(hidden)]
     #[must_use]
     pub fn new(name: Name, schedule: Schedule) -> Self {
         Self {

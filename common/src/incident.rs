@@ -30,10 +30,8 @@ use vigilmon_model::trace::CheckTrace;
 use crate::heartbeat::HeartbeatFacts;
 
 pub mod comparison;
-#[doc(hidden)]
 pub mod context;
 mod dependencies;
-#[doc(hidden)]
 pub mod failures;
 mod filter;
 mod jumps;
@@ -46,12 +44,10 @@ mod up_spans;
 
 pub use dependencies::{Confirmation, Dependencies, Hold, HoldPhase};
 pub use filter::IncidentFilter;
-#[doc(hidden)]
 pub use jumps::Jumps;
 pub use latest::Latest;
 pub use log::{ActionKind, IncidentLog, IncidentLogOf, Refusal};
 pub(crate) use relapse::{LASTING_RELAPSE, relapse_note};
-#[doc(hidden)]
 pub use scheduled::Handoffs;
 pub use scheduled::{Scheduled, ScheduledKind, ScheduledRow};
 pub use snapshot::Snapshot;
@@ -202,7 +198,6 @@ impl Incident {
     }
 
     /// Whether it is about an [incoming alert](crate::incoming), which is not downtime.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_incoming(&self) -> bool {
         matches!(&self.subject, Subject::Monitor(facts) if facts.is_incoming())
@@ -267,7 +262,6 @@ impl Incident {
     }
 
     /// When it opened, or last widened or relapsed. This includes a relapse that was not notified.
-    #[doc(hidden)]
     #[must_use]
     pub fn failed_at(&self) -> Time {
         self.failed_at_given(self.last_page().map(|it| it.at))
@@ -416,7 +410,6 @@ impl MonitorFacts {
     /// The `kind` of an incoming alert.
     pub(crate) const INCOMING: &str = "alert";
 
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_incoming(&self) -> bool {
         self.kind.as_str().eq_ignore_ascii_case(Self::INCOMING)

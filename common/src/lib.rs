@@ -9,40 +9,31 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 mod access;
-#[doc(hidden)]
 pub mod change_id;
 pub mod decide;
 pub mod fleet;
 pub mod heartbeat;
 mod history;
 pub mod incident;
-#[doc(hidden)]
 pub mod incoming;
 pub mod maintenance;
 pub mod notify;
-#[doc(hidden)]
 pub mod objective;
 mod operations;
 pub mod references;
-#[doc(hidden)]
 pub mod removal;
-#[doc(hidden)]
 pub mod report;
-#[doc(hidden)]
 pub mod rotation;
 pub mod silence;
 pub mod simulation;
 pub mod status_page;
-#[doc(hidden)]
 pub mod table;
-#[doc(hidden)]
 pub mod target_list;
 pub mod warning;
 
 pub use access::{account, oidc, project, sign_in, web_session};
 pub use history::{recent_history, response_times, uptime};
 pub use operations::{cluster, storage};
-#[doc(hidden)]
 pub use {access::setup_code, operations::server_settings};
 
 pub use vigilmon_model::{
@@ -51,5 +42,4 @@ pub use vigilmon_model::{
     proxy, public_url, quorum, rate_limit, rdap, redact, result, scalar, schedule, server_names,
     session, shell, text, time, time_input, trace, vote,
 };
-#[doc(hidden)]
 pub use vigilmon_model::{phrase, sql_dump, zones};

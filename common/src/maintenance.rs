@@ -23,7 +23,6 @@ mod index;
 mod public;
 mod record;
 
-#[doc(hidden)]
 pub use exclusion::Exclusion;
 use index::SpanIndex;
 pub use public::{LISTED_AHEAD, PublicWindow, WindowKey};

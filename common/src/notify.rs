@@ -20,49 +20,37 @@
 //! | Checking a configuration | `explain`, `unheard`, `gaps`, `rotation_gaps`, `shift_gaps`, `default_alerts`, `routing_cache` |
 
 pub mod ack;
-#[doc(hidden)]
 pub mod audience;
 pub mod body;
 pub mod channel;
 mod chat;
-#[doc(hidden)]
 pub mod default_alerts;
 pub mod delivery;
 pub mod dependencies;
 pub mod email;
 pub mod explain;
-#[doc(hidden)]
 pub mod feedback;
-#[doc(hidden)]
 pub mod gaps;
-#[doc(hidden)]
 pub mod handoff;
-#[doc(hidden)]
 pub mod hold;
 pub mod marker;
 pub mod matching;
 pub mod message;
-#[doc(hidden)]
 pub mod on_call;
 pub mod plan;
-#[doc(hidden)]
 pub mod receipts;
 pub mod reminders;
 pub mod reroute;
-#[doc(hidden)]
 pub mod resend;
-#[doc(hidden)]
 pub mod rotation_gaps;
 pub mod route;
 pub mod routing;
 mod routing_cache;
 pub mod row;
 pub mod service;
-#[doc(hidden)]
 pub mod shift_gaps;
 pub mod silenced;
 pub mod steps;
-#[doc(hidden)]
 pub mod system;
 pub mod template;
 pub mod unheard;

@@ -34,7 +34,6 @@ use crate::rotation::Overrides;
 use crate::silence::Silence;
 use crate::status_page::StatusPage;
 
-#[doc(hidden)]
 pub mod restore;
 
 /// The most objects that a note or warning lists by name.
@@ -87,7 +86,6 @@ pub struct Updates {
 
 impl Updates {
     /// Adds updates that were computed after these. They replace those of the same objects.
-    #[doc(hidden)]
     pub fn merge(&mut self, later: Self) {
         fn merge<T, K: Eq + Hash>(all: &mut Vec<T>, later: Vec<T>, id: impl Fn(&T) -> K) {
             let replaced: HashSet<K> = later.iter().map(&id).collect();
@@ -174,7 +172,6 @@ fn lost_parent_warning(parent: &Name, mut dependents: Vec<Name>) -> String {
 }
 
 /// Lists the first ten names, and counts the others.
-#[doc(hidden)]
 #[must_use]
 pub fn name_list(names: &[impl ToString]) -> String {
     let named = names.iter().take(NAMED_MAX).map(ToString::to_string);
@@ -200,7 +197,6 @@ pub fn channel_users<'a>(
 }
 
 /// As [`channel_users`], given the names of the monitors that deliver to the channel.
-#[doc(hidden)]
 pub fn describe_channel_users<'a>(
     id: ChannelId,
     routes: impl Iterator<Item = &'a Route>,
@@ -225,7 +221,6 @@ pub fn describe_channel_users<'a>(
 }
 
 /// Describes the unexpired overrides that deliver to a channel. They also prevent its removal.
-#[doc(hidden)]
 #[must_use]
 pub fn override_users(
     id: ChannelId,

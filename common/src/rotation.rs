@@ -6,7 +6,6 @@
 mod calendar;
 mod clock;
 mod draft;
-#[doc(hidden)]
 pub mod feed;
 mod hours;
 mod links;
@@ -26,7 +25,6 @@ pub use links::{check_conversion, check_links, check_options};
 pub use members::{FindChannel, member_text, split_member};
 pub use notices::{ShiftNotices, ShiftReview, shift_entry};
 pub use overrides::{Override, OverrideDraft, Overrides};
-#[doc(hidden)]
 pub use roster::Roster;
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::text::excerpt;
@@ -72,7 +70,6 @@ impl Rotation {
     }
 
     /// The members in the order of their first turns, without repetitions.
-    #[doc(hidden)]
     #[must_use]
     pub fn distinct_members(&self) -> Vec<&[ChannelId]> {
         let mut distinct: Vec<&[ChannelId]> = Vec::new();

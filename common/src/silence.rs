@@ -19,11 +19,9 @@ mod edit;
 mod schedule;
 
 pub use active::active;
-#[doc(hidden)]
 pub use active::cover_all_channels;
 pub use declared::pair_with_stored;
 pub use draft::SilenceDraft;
-#[doc(hidden)]
 pub use edit::SilenceEdit;
 pub use schedule::{End, Schedule, Window};
 

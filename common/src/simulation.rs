@@ -49,7 +49,6 @@ use timeline::{Change, Timeline};
 /// The policy settings other than `down_after`. The length is part of this constant's released type.
 pub const POLICY_KEYS: [&str; 4] = ["quorum", "failures", "successes", "regional_after"];
 /// All settings that a simulation can change.
-#[doc(hidden)]
 pub const SIMULATED_KEYS: [&str; 5] = {
     let [quorum, failures, successes, regional_after] = POLICY_KEYS;
     [quorum, failures, successes, regional_after, "down_after"]
@@ -151,7 +150,6 @@ impl Simulation {
     }
 
     /// Leaves a region out of the quorum for the whole period. Past rejections are not stored.
-    #[doc(hidden)]
     pub fn decline(&mut self, region: &Region) {
         self.for_both(|replay, to| replay.decline(region, to));
     }

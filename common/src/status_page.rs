@@ -19,26 +19,21 @@ mod draft;
 mod image;
 mod links;
 pub mod mailing;
-#[doc(hidden)]
 pub mod notice;
 mod password;
 mod post;
-#[doc(hidden)]
 pub mod response_times;
 mod status;
 pub mod subscriber;
 
 pub use appearance::{Accent, LOGO_MAX, Language, Logo, LogoKind};
-#[doc(hidden)]
 pub use component::Component;
 pub use draft::{ENTRIES_MAX, EntryParts, Known, StatusPageDraft, host_taken};
 pub use links::{Text, parts};
 pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};
-#[doc(hidden)]
 pub use post::post_text;
 pub(crate) use post::public_text;
 pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, notices, open_notice, text};
-#[doc(hidden)]
 pub use status::{EntryStatus, Inactivity};
 pub use status::{PageEntryStatus, PublicStatus};
 

@@ -69,7 +69,6 @@ impl WarningAbout {
 
 /// A fault that affects only some visitors of a target, and leaves its monitor up. Each kind has its own
 /// `degraded` warning, so that none hides another.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum PartialFailure {
     Intermittent,

@@ -94,7 +94,6 @@ impl Coordinator {
     }
 
     /// Like [`Self::start`], with the settings that `Options` lacks.
-    #[doc(hidden)]
     pub fn start_with(
         options: Options,
         extra: ExtraOptions,
@@ -283,21 +282,18 @@ impl App {
 
     /// Lets a visitor with this code create the first account. Returns false if the installation is
     /// in use, or the code has been used.
-    #[doc(hidden)]
     #[must_use]
     pub fn offer_setup(&self, code: &str) -> bool {
         self.coordinator.process.setup.offer(code, &self.engine)
     }
 
     /// The current address policy for the agents in this process.
-    #[doc(hidden)]
     #[must_use]
     pub fn addresses(&self) -> AddressPolicy {
         self.coordinator.process.settings.borrow().addresses.clone()
     }
 
     /// Waits until [`Self::addresses`] differs from `known`.
-    #[doc(hidden)]
     pub async fn addresses_changed(&self, known: &AddressPolicy) {
         let mut settings = self.coordinator.process.settings.subscribe();
         // The process holds the sender, so this cannot fail.

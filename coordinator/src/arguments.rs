@@ -39,7 +39,6 @@ pub struct Arguments {
 }
 
 // The complete command line. A doc comment would replace the description of the command.
-#[doc(hidden)]
 #[derive(Debug, Parser)]
 #[command(name = "vigilmon-coordinator")]
 pub struct CommandLine {

@@ -29,7 +29,6 @@ pub(crate) mod parse;
 mod storage;
 
 pub use oidc::OidcFlags;
-#[doc(hidden)]
 pub use storage::{ExtraOptions, StorageFlags};
 
 pub const HTTP_DEFAULT: &str = "127.0.0.1:8440";
@@ -367,7 +366,6 @@ impl DaemonFlags {
     ///
     /// # Errors
     /// Some settings are invalid. All of them are listed.
-    #[doc(hidden)]
     pub fn check_with(
         &self,
         storage: &StorageFlags,

@@ -19,7 +19,6 @@ mod shared;
 mod token;
 
 pub(crate) use scripts::ScriptOptions;
-#[doc(hidden)]
 pub use shared::{CheckFlags, CheckOptions};
 
 /// Run checks from one region and send the results to a Vigilmon coordinator.
@@ -121,7 +120,6 @@ pub struct Flags {
 
 // All flags of the daemon. `Flags` is released, so it cannot have more fields. It also supplies the
 // command's description, which a doc comment here would replace.
-#[doc(hidden)]
 #[derive(Clone, Debug, Parser)]
 #[command(name = "vigilmon-agent")]
 pub struct DaemonFlags {

@@ -34,7 +34,6 @@ pub use link::InvalidLink;
 pub use metrics::Metrics;
 pub use options::{Coordinators, InvalidCoordinator, Options};
 pub use runner::Status;
-#[doc(hidden)]
 pub use threads::Threads;
 
 use check::references::WithReferences;
@@ -99,7 +98,6 @@ impl Agent {
     }
 
     /// Like [`Agent::start_with_storage`], with further settings of checks.
-    #[doc(hidden)]
     pub fn start_with_checks(
         options: Options,
         data: Option<PathBuf>,

@@ -105,7 +105,6 @@ impl Checked {
 }
 
 /// What the runner and a check exchange besides the specification and the result.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct RunContext {
     /// Whether a user requested the check, and waits for its result.
@@ -139,7 +138,6 @@ pub trait Probe: Send + Sync + 'static {
     fn check(&self, spec: &CheckSpec, timeout: Duration) -> impl Future<Output = Checked> + Send;
 
     /// Like [`Self::check`]. The runner calls this one.
-    #[doc(hidden)]
     fn check_in(
         &self,
         _context: &RunContext,
@@ -150,7 +148,6 @@ pub trait Probe: Send + Sync + 'static {
     }
 
     /// Connects to every address of the servers that a check in `context` reached.
-    #[doc(hidden)]
     fn check_addresses(
         &self,
         _context: &RunContext,
@@ -160,7 +157,6 @@ pub trait Probe: Send + Sync + 'static {
     }
 
     /// Traces the path to one of the addresses that a check attempted.
-    #[doc(hidden)]
     fn trace_path(
         &self,
         _addresses: &[IpAddr],

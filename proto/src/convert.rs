@@ -21,7 +21,6 @@ pub mod incident;
 pub mod lists;
 mod mask;
 pub mod monitor;
-#[doc(hidden)]
 pub mod objective;
 pub mod outcome;
 pub mod result;

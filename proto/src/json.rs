@@ -27,7 +27,6 @@ mod wire;
 pub use describe::describe;
 pub use encode::{Hook, Members};
 pub use schema::{Direction, Schemas};
-#[doc(hidden)]
 pub use selection::{FIELDS, Selection};
 pub use tables::{Field, Message, Rpc};
 pub use wire::{Malformed, WireView};

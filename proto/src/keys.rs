@@ -45,15 +45,12 @@ mod silence;
 mod status_page;
 pub mod text;
 
-#[doc(hidden)]
 pub use channel::REPORT;
 pub use channel::{CHANNEL, DISCORD, EMAIL, REGION, SLACK, WEBHOOK};
-#[doc(hidden)]
 pub use check::multistep::HTTP_STEP;
 pub use field::{Case, Field};
 pub use heartbeat::HEARTBEAT;
 pub use monitor::MONITOR;
-#[doc(hidden)]
 pub use objective::OBJECTIVE;
 pub use presentation::{Presentation, Summary, Syntax};
 pub use route::{MATCH, ROUTE, STEP};
@@ -61,7 +58,6 @@ pub use silence::{MAINTENANCE, SILENCE};
 pub use status_page::STATUS_PAGE;
 
 /// The top-level lists of a configuration file, with their descriptions.
-#[doc(hidden)]
 pub const ALL_LISTS: [(&str, &str); 9] = [
     ("regions", "Regions from which agents run checks"),
     ("channels", "Notification channels"),
@@ -199,13 +195,10 @@ pub enum ValueType<M: 'static> {
     /// A map whose presence selects the check or channel type.
     Kind(&'static Table<M>, Case<M>),
     /// A map of strings, or one or more `name=value` strings. It keeps its order and repeated names.
-    #[doc(hidden)]
     Pairs(Field<M, Vec<v1::NamedValue>>),
     /// `Pairs` whose values are secrets. `keep` retains the stored value of the same name.
-    #[doc(hidden)]
     Secrets(Field<M, Vec<v1::NamedValue>>),
     /// A list of maps with the keys of [`HTTP_STEP`]. Its text form only describes them.
-    #[doc(hidden)]
     HttpSteps(Field<M, Vec<v1::HttpStep>>),
 }
 

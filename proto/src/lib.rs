@@ -8,13 +8,11 @@ use std::sync::LazyLock;
 
 use prost_reflect::DescriptorPool;
 
-#[doc(hidden)]
 pub mod codec;
 pub mod convert;
 pub mod json;
 pub mod keys;
 pub mod limits;
-#[doc(hidden)]
 pub mod monitor_pages;
 pub mod proxy;
 

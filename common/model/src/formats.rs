@@ -10,7 +10,6 @@ pub mod plural;
 pub mod redact;
 pub mod scalar;
 pub mod shell;
-#[doc(hidden)]
 pub mod sql_dump;
 pub mod text;
 pub mod time_input;

@@ -15,13 +15,11 @@ pub mod schedule;
 pub mod session;
 mod settings;
 
-#[doc(hidden)]
 pub use formats::sql_dump;
 pub use formats::{
     csv, difference, exposition, form_data, percent, phrase, plural, redact, scalar, shell, text,
     time_input, zones,
 };
-#[doc(hidden)]
 pub use network::revocation;
 pub use network::{
     address, address_checks, certificate, join_token, network_path, proxy, public_url, rdap,

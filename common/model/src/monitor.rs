@@ -27,7 +27,6 @@ mod misread_login;
 mod status_set;
 
 pub use check_hash::{CheckHash, CheckHasher};
-#[doc(hidden)]
 pub use compact::{CompactKind, CompactMonitor, CompactSpec, SharedSettings};
 pub use destination::{Destination, MovedSecrets};
 pub use draft::{Known, MonitorDraft};
@@ -35,7 +34,6 @@ pub use fields::{description_field, fields, labels_field, notify_field, runbook_
 pub(crate) use invert::missing_capability;
 pub use invert::{INVERT, display_target};
 pub use kind::*;
-#[doc(hidden)]
 pub use misread_login::{MISREAD_LOGIN, has_misread_login};
 pub use status_set::{InvalidStatusSet, StatusSet};
 
@@ -64,7 +62,6 @@ pub struct MonitorSpec {
     /// How long a regional failure must last to open an incident. Zero disables regional incidents.
     pub regional_after: Duration,
     /// How long an outage must last before an incident opens.
-    #[doc(hidden)]
     pub down_after: Duration,
     pub severity: Severity,
     pub labels: BTreeMap<String, String>,
@@ -77,7 +74,6 @@ pub struct MonitorSpec {
 
 impl MonitorSpec {
     /// A specification with the default settings, for callers that set the fields without validation.
-    #[doc(hidden)]
     #[must_use]
     pub fn new(name: Name, kind: Kind, regions: Vec<Region>) -> Self {
         Self {
@@ -117,14 +113,12 @@ impl MonitorSpec {
     }
 
     /// Whether its script can report a Nagios warning. That of an inverted monitor cannot.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_script_warnings(&self) -> bool {
         !self.invert && matches!(&self.kind, Kind::Script(script) if script.nagios)
     }
 
     /// Whether it can send `monitor.degraded`.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_degraded_warnings(&self) -> bool {
         self.degraded_latency().is_some() || self.has_script_warnings()
@@ -138,7 +132,6 @@ impl MonitorSpec {
 
     /// Whether it is expected to send expiry warnings. An `http://` URL is not, although a redirect
     /// may lead to a certificate.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_expiry_warnings(&self) -> bool {
         let is_plain = self.kind.http().is_some_and(|it| it.url.scheme() == "http");

@@ -8,6 +8,5 @@ pub mod network_path;
 pub mod proxy;
 pub mod public_url;
 pub mod rdap;
-#[doc(hidden)]
 pub mod revocation;
 pub mod server_names;

@@ -34,7 +34,6 @@ mod scheduler;
 mod timers;
 
 pub use assignment::{Assignment, CheckSpec};
-#[doc(hidden)]
 pub use compact::CompactAssignment;
 pub use concurrency::{Limits, SCRIPTS_DEFAULT};
 pub use events::{

@@ -26,7 +26,6 @@ pub fn reserve_built_in(agents: usize) -> Limits {
 
 /// The size limit of a download: `wanted` bytes, or an eighth of the memory limit if that is less. Checks may
 /// use half of that memory, and the agent itself needs about 20 MB.
-#[doc(hidden)]
 #[must_use]
 pub fn download_max(wanted: usize) -> usize {
     let share = memory_limit(Path::new("/")).and_then(|it| usize::try_from(it / 8).ok());

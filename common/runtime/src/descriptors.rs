@@ -91,7 +91,6 @@ pub(crate) fn set_aside_for_checks() -> u64 {
 ///
 /// # Errors
 /// `EMFILE`, as if the process had reached its limit.
-#[doc(hidden)]
 pub fn admit_check_socket<S: AsRawFd>(socket: S) -> io::Result<S> {
     match u64::try_from(socket.as_raw_fd()) {
         Ok(number) if number < check_ceiling() => Ok(socket),

@@ -28,7 +28,6 @@ pub fn var(name: &str) -> Option<String> {
 }
 
 /// The hostname that the kernel reports, unless it is empty.
-#[doc(hidden)]
 #[must_use]
 pub fn host_name() -> Option<String> {
     let system = rustix::system::uname();

@@ -13,7 +13,6 @@ static ADDRESS_CHECK_SPEED: OnceLock<u32> = OnceLock::new();
 
 /// Sets the wall clock of this process back, so that a test can cross a calendar boundary. Only the
 /// first call has an effect.
-#[doc(hidden)]
 pub fn set_clock_behind(by: Duration) {
     let _ = CLOCK_BEHIND.set(by);
 }
@@ -23,12 +22,10 @@ pub(crate) fn clock_behind() -> Duration {
 }
 
 /// Divides the waits between address checks by `factor`. Only the first call has an effect.
-#[doc(hidden)]
 pub fn set_address_check_speed(factor: u32) {
     let _ = ADDRESS_CHECK_SPEED.set(factor);
 }
 
-#[doc(hidden)]
 pub fn address_check_speed() -> u32 {
     ADDRESS_CHECK_SPEED.get().copied().unwrap_or(1)
 }

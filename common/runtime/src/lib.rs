@@ -2,7 +2,6 @@
 //! logging and TLS files. These are kept out of `common`, each in a small module, so that tests can
 //! replace them.
 
-#[doc(hidden)]
 pub mod capacity;
 pub mod clock;
 pub mod descriptors;
@@ -23,5 +22,4 @@ pub mod tls_failure;
 pub mod volume;
 
 /// Whether this is the unoptimized `dev` profile. Most crates have no debug assertions in any profile.
-#[doc(hidden)]
 pub const IS_DEV_BUILD: bool = cfg!(debug_assertions);

@@ -105,7 +105,6 @@ pub fn init(filter: &str, format: Format) -> Result<Logs, InvalidLogging> {
 
 /// Like [`init`], but writes from a separate thread, and drops lines instead of blocking. Call
 /// [`flush`] before the process exits.
-#[doc(hidden)]
 pub fn init_queued(filter: &str, format: Format) -> Result<Logs, InvalidLogging> {
     let logs = init(filter, format)?;
     if logs.change.is_some() {
@@ -126,7 +125,6 @@ pub fn init_queued(filter: &str, format: Format) -> Result<Logs, InvalidLogging>
 }
 
 /// Waits up to a second until the queued lines are written.
-#[doc(hidden)]
 pub fn flush() {
     if let Some(queue) = QUEUE.get() {
         queue.flush(FLUSH_TIMEOUT);
@@ -135,7 +133,6 @@ pub fn flush() {
 
 /// Whether the log thread runs. If so, print to stderr only with [`crate::terminal::complain`],
 /// because a direct write can block forever.
-#[doc(hidden)]
 #[must_use]
 pub fn is_queued() -> bool {
     QUEUE.get().is_some()

@@ -26,7 +26,6 @@ pub const PLAIN_REMEDY: &str =
     "check that this is the gRPC port (8441 by default), not the HTTP port";
 
 /// The hint for a coordinator connection error that matches [`lacks_http2`].
-#[doc(hidden)]
 pub const HTTP2_REMEDY: &str =
     "enable HTTP/2 in the reverse proxy, or connect to the gRPC port (8441 by default)";
 
@@ -68,7 +67,6 @@ pub fn is_of_unknown_authority(error: &(dyn Error + 'static)) -> bool {
 }
 
 /// Whether a connection failed because of any fault in the server's certificate.
-#[doc(hidden)]
 #[must_use]
 pub fn has_invalid_certificate(error: &(dyn Error + 'static)) -> bool {
     matches!(
@@ -79,7 +77,6 @@ pub fn has_invalid_certificate(error: &(dyn Error + 'static)) -> bool {
 
 /// Whether a gRPC connection failed because the server rejected or ignored the request for HTTP/2
 /// (ALPN).
-#[doc(hidden)]
 #[must_use]
 pub fn lacks_http2(error: &(dyn Error + 'static)) -> bool {
     // tonic does not export the type of this error.
@@ -89,7 +86,6 @@ pub fn lacks_http2(error: &(dyn Error + 'static)) -> bool {
 }
 
 /// The TLS alert with which the server ended the connection, if any.
-#[doc(hidden)]
 #[must_use]
 pub fn received_alert(error: &(dyn Error + 'static)) -> Option<AlertDescription> {
     match find_tls_error(error)? {

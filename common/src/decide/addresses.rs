@@ -75,7 +75,6 @@ fn clear_delay(rules: &Rules) -> Duration {
 
 impl MonitorState {
     /// Applies an agent's report. Call [`Self::set_in_maintenance`] first.
-    #[doc(hidden)]
     pub fn report_address(
         &mut self,
         agent: AgentId,

@@ -86,7 +86,6 @@ impl Backstop {
 
 impl MonitorState {
     /// The failure that a system incident must report. Cheap enough to call after each input.
-    #[doc(hidden)]
     #[must_use]
     pub fn unreported(&self, now: Time) -> Option<Unreported> {
         if self.activity != Activity::Active {
@@ -103,7 +102,6 @@ impl MonitorState {
 
     /// Excludes from the wait a period in which the coordinator was suspended, and could not receive
     /// results. Call it before the next input.
-    #[doc(hidden)]
     pub fn skip_suspension(&mut self, duration: Duration, now: Time) {
         for at in self.backstop.times() {
             *at = now.min(*at + duration);
@@ -111,7 +109,6 @@ impl MonitorState {
     }
 
     /// Requests a check from every agent, so that the report of a monitor rests on current results.
-    #[doc(hidden)]
     pub fn request_checks(&mut self, now: Time, effects: &mut Vec<Effect>) {
         for voter in 0..self.voters.len() {
             self.request_renewal(voter, now, effects);

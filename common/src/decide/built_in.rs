@@ -14,7 +14,6 @@ use super::MonitorState;
 
 impl MonitorState {
     /// Sets the built-in regions. Call it before the first input.
-    #[doc(hidden)]
     pub fn set_built_in(&mut self, regions: &Arc<[Region]>) {
         if !regions.is_empty() {
             self.rules = self.rules.with_built_in(regions);

@@ -13,7 +13,6 @@ use crate::warning::{DegradedWarning, Warned};
 impl MonitorState {
     /// Splits the open incident's outage at a large step. Call it before [`Self::clock_set`], which
     /// schedules the commit.
-    #[doc(hidden)]
     pub fn split_incident_at(&mut self, jump: ClockJump) {
         if let Some(incident) = &mut self.durable.incidents.open {
             incident.split_at(jump);

@@ -33,26 +33,20 @@ pub struct Constants {
     /// The rate limit of unscheduled checks per target host.
     pub budget_per_host: Rate,
     /// The requests per monitor and agent that are granted before these budgets apply.
-    #[doc(hidden)]
     pub budget_per_monitor: u32,
     /// How long a dependent may stay down after its ancestor has recovered, before it is notified.
     pub dependency_grace: Duration,
     /// The longest wait for the confirmation checks of ancestors, whatever their timeouts.
     pub dependency_confirmation_max: Duration,
     /// The shortest time between two `monitors_unjudged` incidents of a project.
-    #[doc(hidden)]
     pub unjudged_spacing: Duration,
     /// How long the backstop waits for the check that it has requested.
-    #[doc(hidden)]
     pub backstop_delay: Duration,
     /// The number of consecutive inconclusive results that suspend an agent's vote.
-    #[doc(hidden)]
     pub inconclusive_max: u32,
     /// An outage stops waiting when its monitor has accumulated this multiple of `down_after`.
-    #[doc(hidden)]
     pub down_after_factor: u32,
     /// How long the first relapse after "up for now" must last before it is notified.
-    #[doc(hidden)]
     pub relapse_after: Duration,
 }
 

@@ -64,7 +64,6 @@ impl PassedRegions {
 impl MonitorState {
     /// Records whether a connected agent rejects the monitor or cannot be assigned to it. This takes
     /// effect with the next input. A denied hostname needs no call, because it is reported as a result.
-    #[doc(hidden)]
     pub fn set_declining(&mut self, agent: AgentId, region: &Region, why: Option<Decline>) {
         let others = self.declining.iter().filter(|(other, ..)| *other != agent);
         self.declining = others

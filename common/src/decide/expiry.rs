@@ -96,7 +96,6 @@ impl MonitorState {
     }
 
     /// Whether the certificate or domain has reached its first warning threshold, or has expired.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_expiry_near(&self, now: Time) -> bool {
         let known = self

@@ -93,7 +93,6 @@ impl Flapping {
 
 impl MonitorState {
     /// Sets whether the next inputs fall within a maintenance window.
-    #[doc(hidden)]
     pub const fn set_in_maintenance(&mut self, is_in_maintenance: bool) {
         self.is_in_maintenance = is_in_maintenance;
     }

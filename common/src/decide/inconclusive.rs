@@ -60,7 +60,6 @@ pub(crate) const fn is_fault(reason: &Reason) -> bool {
 impl MonitorState {
     /// Whether a request repeats an inconclusive check. Retries must not use up the monitor's
     /// allowance for confirmation checks.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_retry(&self, check: &CheckNow) -> bool {
         let mut all = self.voters.iter().flat_map(|it| &it.inconclusive);

@@ -114,9 +114,7 @@ pub struct DurableOf<I> {
     pub warned: Warned,
     pub flapping: Flapping,
     /// The outage that waits for `down_after`.
-    #[doc(hidden)]
     pub pending: Option<Box<PendingOutage>>,
-    #[doc(hidden)]
     pub passed: Option<PassedRegions>,
 }
 

@@ -35,7 +35,6 @@ pub enum AgentIssueKind {
 
 impl MonitorState {
     /// The issues of connected agents that have lasted for a minute.
-    #[doc(hidden)]
     pub fn agent_issues(&self, now: Time) -> impl Iterator<Item = AgentIssue> {
         let voters = self.voters.iter().filter(|it| it.is_available());
         voters

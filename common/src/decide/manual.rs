@@ -15,7 +15,6 @@ use crate::incident::{ActionKind, Author, Refusal, Resolution};
 
 impl MonitorState {
     /// Requests checks that count as votes, from a region's agents that disagree with a manual check.
-    #[doc(hidden)]
     pub fn reconcile(&mut self, region: &Region, seen: OutcomeKind, now: Time) -> Vec<Effect> {
         let nonce = self.next_nonce(now);
         let voters = self

@@ -12,7 +12,6 @@ use crate::incident::{Author, Resolution};
 
 impl MonitorState {
     /// Sets [`crate::notify::feedback::has_global_only_recipient`] for the next inputs.
-    #[doc(hidden)]
     pub const fn set_global_only_recipient(&mut self, exists: bool) {
         self.has_global_only_recipient = exists;
     }

@@ -39,14 +39,12 @@ impl PartialFailures {
 
 impl MonitorState {
     /// The open warnings about partial failures. Commit them together with [`Self::durable`].
-    #[doc(hidden)]
     pub fn partial_warnings(&self) -> impl Iterator<Item = (PartialFailure, &DegradedWarning)> {
         let kinds = PartialFailure::ALL.into_iter();
         kinds.filter_map(|kind| Some((kind, self.partial.warning(kind)?)))
     }
 
     /// Restores one of the stored [`Self::partial_warnings`].
-    #[doc(hidden)]
     pub fn restore_partial_warning(&mut self, kind: PartialFailure, warning: DegradedWarning) {
         let (open, now) = (Some(warning), self.created_at);
         match kind {

@@ -60,7 +60,6 @@ impl PendingOutage {
 
 impl MonitorState {
     /// When the pending outage will have lasted for `down_after`, or earlier in a crash loop.
-    #[doc(hidden)]
     #[must_use]
     pub fn down_at(&self) -> Option<Time> {
         let since = self.durable.pending.as_ref()?.since;

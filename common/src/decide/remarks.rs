@@ -32,7 +32,6 @@ impl Remarks {
 
 impl MonitorState {
     /// Allocates only if there are any, so it can be called after each input.
-    #[doc(hidden)]
     #[must_use]
     pub fn remarks(&self) -> Option<Remarks> {
         let warned_at = self.partial_warnings().map(|(_, open)| open.since).min();

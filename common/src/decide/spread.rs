@@ -17,7 +17,6 @@ use crate::incident::{LASTING_RELAPSE, Scope};
 
 impl MonitorState {
     /// Sets [`crate::notify::feedback::defers_page`] for the next inputs.
-    #[doc(hidden)]
     pub fn set_silenced(&mut self, is_silenced: bool, now: Time) {
         self.silenced_until = match is_silenced {
             true => Time::FAR_FUTURE,

@@ -119,7 +119,6 @@ impl MonitorState {
     }
 
     /// What the checks that started at `since` or later show about the open incident.
-    #[doc(hidden)]
     #[must_use]
     pub fn checks_since(&self, since: Time) -> interface::Checks {
         let Some(incident) = self.incident() else {
@@ -144,7 +143,6 @@ impl MonitorState {
     }
 
     /// The start of the last check that passed before the failure of the open incident.
-    #[doc(hidden)]
     #[must_use]
     pub fn passed_at(&self, monitor: &CompactMonitor) -> Option<Time> {
         let incident = self.incident()?;

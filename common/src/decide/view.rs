@@ -93,7 +93,6 @@ pub struct View {
     /// While the monitor is flapping, how long it must stay up before an incident is resolved.
     pub flap_hold: Option<Duration>,
     /// While an outage waits for `down_after`, the time of the checks that decide it.
-    #[doc(hidden)]
     pub down_at: Option<Time>,
 }
 
@@ -115,13 +114,11 @@ pub struct RegionView {
     pub because: String,
     /// Whether it does not count toward the quorum: its agents decline the monitor, or another
     /// built-in region votes in its place. The latter has no `reason`.
-    #[doc(hidden)]
     pub declines: bool,
 }
 
 impl View {
     /// The number of regions that count toward the quorum.
-    #[doc(hidden)]
     #[must_use]
     pub fn eligible_regions(&self) -> usize {
         self.regions

@@ -135,7 +135,6 @@ impl Budgets {
 }
 
 /// One monitor's allowance per agent, stored as the time at which it is fully replenished.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Allowance(Vec<(AgentId, Duration)>);
 

@@ -116,7 +116,6 @@ pub fn vacancy_warning<'a>(
 }
 
 /// As [`vacancy_warning`], for specifications that are built one at a time.
-#[doc(hidden)]
 #[must_use]
 pub fn vacancy_warning_for(
     region: &Region,

@@ -135,7 +135,6 @@ impl Presence {
 
     /// Whether a region is reported as lost, or has had no agent for long enough to
     /// [report it now](Self::report_now).
-    #[doc(hidden)]
     #[must_use]
     pub fn is_absent(&self, region: &Region, now: Time) -> bool {
         self.regions.get(region).is_some_and(|state| {
@@ -146,7 +145,6 @@ impl Presence {
     }
 
     /// Reports a region without agents ahead of time, because it leaves a monitor overdue.
-    #[doc(hidden)]
     pub fn report_now(&mut self, region: &Region) -> Option<Effect> {
         let state = self.regions.get_mut(region).filter(|it| !it.is_reported)?;
         let since = state.empty_since?;

@@ -105,7 +105,6 @@ pub fn revise(incident: &mut Incident, cause: Cause) -> bool {
 }
 
 /// The region that an incident reports as lost or blind.
-#[doc(hidden)]
 #[must_use]
 pub fn unavailable_region(incident: &Incident) -> Option<Region> {
     let Subject::System(facts) = &incident.subject else {

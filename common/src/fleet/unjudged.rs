@@ -24,9 +24,7 @@ use super::system::Cause;
 use crate::decide::{RegionView, View, is_fault};
 use crate::incident::VoteState;
 
-#[doc(hidden)]
 pub mod groups;
-#[doc(hidden)]
 pub mod hold;
 pub mod outages;
 
@@ -93,7 +91,6 @@ fn last_pass(view: &View, now: Time) -> Option<Time> {
 
 /// When a monitor without a verdict last passed. If the results no longer show that, it presumably did in the interval
 /// before it became unknown. The epoch if it has not passed since its last edit.
-#[doc(hidden)]
 #[must_use]
 pub fn passed_at(monitor: &CompactMonitor, view: &View, now: Time) -> Time {
     let presumed = Some(view.since - monitor.spec.interval).filter(|at| *at >= monitor.updated_at);
@@ -159,7 +156,6 @@ impl Unjudged {
     }
 
     /// Like [`Self::find`], and also waits for the monitor's `down_after`.
-    #[doc(hidden)]
     #[must_use]
     pub fn of(
         spec: &CompactSpec,
@@ -172,21 +168,18 @@ impl Unjudged {
     }
 
     /// Whether [`Self::overdue`] has described the monitor.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_overdue(&self) -> bool {
         self.told_after.is_zero()
     }
 
     /// Whether the monitor is about to be reported: a fault prevents its verdict, and it has no `down_after`.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_imminent(&self) -> bool {
         self.told_after == FAULT_REPORTED_AFTER
     }
 
     /// Describes an overdue monitor, which is reported without delay.
-    #[doc(hidden)]
     #[must_use]
     pub fn overdue(name: &str, view: &View) -> Self {
         let mut reasons = view.regions.iter().filter_map(|r| r.reason.as_ref());
@@ -217,7 +210,6 @@ fn fault_of(region: &RegionView) -> Option<&Reason> {
 
 /// Whether every region that can check a monitor is unavailable. One such region is not enough: its
 /// incident may be weeks old, and must not hide a new fault of the others.
-#[doc(hidden)]
 #[must_use]
 pub fn is_covered(view: &View, is_unavailable: impl Fn(&Region) -> bool) -> bool {
     let mut eligible = view.regions.iter().filter(|r| !r.declines).peekable();
@@ -253,7 +245,6 @@ pub enum Report {
 pub struct Watch {
     /// The monitors that lack agents for a quorum and are down in their other regions.
     pub outages: outages::Outages,
-    #[doc(hidden)]
     pub groups: groups::Groups,
     started: Time,
     lacking: BTreeMap<MonitorId, MissingVerdict>,
@@ -316,14 +307,12 @@ impl Watch {
     }
 
     /// Whether agents may still be reconnecting after the start.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_starting(&self, now: Time) -> bool {
         now < self.started + WARM_UP
     }
 
     /// Records that one of these regions has returned, all of which were reported as lost or blind.
-    #[doc(hidden)]
     pub fn region_returned(&mut self, unavailable: BTreeSet<Region>, now: Time) {
         self.returned
             .retain(|regions, _| !regions.is_subset(&unavailable));
@@ -331,7 +320,6 @@ impl Watch {
     }
 
     /// When the monitor was last [covered](is_covered) by the incidents of its regions, if that has ended.
-    #[doc(hidden)]
     #[must_use]
     pub fn covered_until(&self, view: &View) -> Option<Time> {
         let covering = self
@@ -342,7 +330,6 @@ impl Watch {
     }
 
     /// Records the complete set of monitors that lack a verdict, and returns those whose delay has elapsed.
-    #[doc(hidden)]
     pub fn due(&mut self, found: &BTreeMap<MonitorId, Unjudged>, now: Time) -> Vec<MonitorId> {
         self.lacking
             .retain(|monitor, _| found.contains_key(monitor));
@@ -365,7 +352,6 @@ impl Watch {
     }
 
     /// Records what holds the report of a monitor that was passed to [`Self::due`].
-    #[doc(hidden)]
     pub fn hold(&mut self, id: MonitorId, holder: Option<hold::Holder>, now: Time) -> hold::Next {
         let lacking = self.lacking.get_mut(&id);
         lacking.map_or(hold::Next::Wait, |it| it.hold.advance(holder, now))
@@ -373,7 +359,6 @@ impl Watch {
 
     /// Like [`Self::hold`], for the report that a region still passes. `is_down` means that none does, and that the
     /// monitor's own incident has alerted. The first pass after that can precede the recovery of the other regions.
-    #[doc(hidden)]
     pub fn hold_recovery(&mut self, id: MonitorId, is_down: bool, now: Time) -> hold::Next {
         let (lacking, holder) = (
             self.lacking.get_mut(&id),
@@ -384,7 +369,6 @@ impl Watch {
 
     /// Whether a region still passes a monitor that was passed to [`Self::due`]. `None` while only earlier passes
     /// vote: regions check at different times, so the fault may just not have reached them yet.
-    #[doc(hidden)]
     #[must_use]
     pub fn still_passes(
         &self,
@@ -406,7 +390,6 @@ impl Watch {
     }
 
     /// Describes some of the monitors that were passed to [`Self::due`].
-    #[doc(hidden)]
     #[must_use]
     pub fn cause(
         &self,

@@ -80,7 +80,6 @@ pub fn output_excerpt(output: &[u8]) -> Option<Box<str>> {
 }
 
 /// The beginning of the last line that [`output_excerpt`] quotes.
-#[doc(hidden)]
 #[must_use]
 pub fn last_output_line(output: &[u8]) -> Option<Box<str>> {
     with_last_lines(output, |mut lines| {

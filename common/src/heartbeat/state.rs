@@ -74,7 +74,6 @@ impl HeartbeatState {
     }
 
     /// Like [`Self::new`], with the stored disruptions and the configured flapping hold.
-    #[doc(hidden)]
     #[must_use]
     pub fn restore(
         heartbeat: &Heartbeat,
@@ -201,7 +200,6 @@ impl HeartbeatState {
     }
 
     /// The state to persist in addition to [`Self::durable`].
-    #[doc(hidden)]
     #[must_use]
     pub fn disruptions(&self) -> Option<&Disruptions> {
         self.disruptions.as_deref()

@@ -17,7 +17,6 @@ pub fn is_ping_token(text: &str) -> bool {
 }
 
 /// Whether a token is a UUID, as those of Healthchecks are.
-#[doc(hidden)]
 #[must_use]
 pub fn is_uuid(token: &str) -> bool {
     token.split('-').map(str::len).eq([8, 4, 4, 4, 12])

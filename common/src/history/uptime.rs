@@ -34,18 +34,14 @@ pub mod retention;
 mod spans;
 mod timeline;
 
-#[doc(hidden)]
 pub use counted::{CountedOutage, CountedOutages};
 pub use figures::{Daily, Outage, OutagePeriod, Percent, Uptime};
-#[doc(hidden)]
 pub use jump::ClockJump;
 pub use log::{Judged, UptimeLog, next_mark, until_next_mark};
 pub use outage::outages;
 pub(crate) use outage::since_last_jump;
 pub use query::UptimeAt;
-#[doc(hidden)]
 pub use query::components::{CombinedPeriod, ComponentUptime};
-#[doc(hidden)]
 pub use query::members::MemberHistory;
 pub use spans::{Span, Spans};
 pub use timeline::{Observed, Timeline};
@@ -83,7 +79,6 @@ pub struct Mark {
 impl Mark {
     /// The mark that stores a reading of the clock, from which the next start detects a jump. The
     /// newest `Running` mark is not sufficient, because a wrong clock may have left it in the future.
-    #[doc(hidden)]
     #[must_use]
     pub const fn clock_reading(now: Time) -> Self {
         Self {

@@ -47,7 +47,6 @@ impl Incident {
     }
 
     /// Ends the outage of an open incident at a jump, and continues it afterward.
-    #[doc(hidden)]
     pub fn split_at(&mut self, jump: ClockJump) {
         let recent = since_last_jump(self).into_iter().map(|(from, to)| Span {
             from,
@@ -69,7 +68,6 @@ impl Incident {
 
     /// Applies a start to an open incident, and returns whether it changed. `recorded_until` and
     /// `jump` come from the uptime log.
-    #[doc(hidden)]
     pub fn split_at_start(
         &mut self,
         recorded_until: Time,
@@ -94,7 +92,6 @@ impl Incident {
 
     /// Splits an incident that was opened after `jump`, if its start was dated before it. That is the
     /// case for a deadline or a wait for `down_after` that began under the previous clock.
-    #[doc(hidden)]
     pub fn split_onset_at(&mut self, jump: ClockJump) {
         if self.latest.jumps.is_some() || self.started_at >= jump.to {
             return;

@@ -22,10 +22,8 @@ pub struct Latest {
     /// are kept when the incident is resolved.
     pub snapshot: Option<Snapshot>,
     /// The last passed checks of the regions that opened the incident. They never change.
-    #[doc(hidden)]
     pub last_passes: Vec<LastPass>,
     /// `None` unless the clock jumped during the incident.
-    #[doc(hidden)]
     pub jumps: Option<Jumps>,
 }
 

@@ -36,7 +36,6 @@ pub enum ActionKind {
 
 impl ActionKind {
     /// Whether the action would leave this incident unchanged.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_redundant(&self, incident: &Incident) -> bool {
         incident.status == IncidentStatus::Acknowledged

@@ -64,7 +64,6 @@ impl Incident {
     }
 
     /// Whether this open incident reports an ongoing global outage, or its relapse is not due yet.
-    #[doc(hidden)]
     #[must_use]
     pub fn reports_outage(&self, now: Time) -> bool {
         self.scope == Scope::Global
@@ -101,7 +100,6 @@ impl Incident {
 
     /// Clears an acknowledgment that a relapse has followed. Call it after each relapse, and after
     /// loading, because data formats before 30 stored such acknowledgments.
-    #[doc(hidden)]
     pub fn clear_outdated_acknowledgment(&mut self) {
         let newest_first = self.transitions.iter().rev();
         let mut since = newest_first.take_while(|it| it.kind != TransitionKind::Acknowledged);
@@ -125,7 +123,6 @@ impl Transition {
     }
 
     /// Whether it reports that a flapping monitor or heartbeat is down again.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_relapse(&self) -> bool {
         let is_down = |evidence: &Evidence| {

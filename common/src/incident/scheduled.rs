@@ -23,10 +23,8 @@ pub struct Scheduled {
     pub is_missing: bool,
     /// The ancestors that hold its notifications.
     pub dependencies: Dependencies,
-    #[doc(hidden)]
     pub handoffs: Handoffs,
     /// Whether this system incident follows the routing of its monitors. See [`crate::notify::audience`].
-    #[doc(hidden)]
     pub has_audience: bool,
 }
 

@@ -15,7 +15,6 @@ use crate::uptime::{Span, outages};
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 /// The period of a resolved incident, which counts as maintenance for its monitor or heartbeat.
-#[doc(hidden)]
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Exclusion {
     pub monitor: MonitorId,
@@ -67,7 +66,6 @@ impl Exclusion {
 
 impl MaintenanceLog {
     /// Whether an incident is excluded from uptime.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_excluded(&self, incident: &Incident) -> bool {
         match &incident.subject {

@@ -15,7 +15,6 @@ use super::body::Body;
 mod digest;
 
 pub(super) use digest::of_open_incidents;
-#[doc(hidden)]
 pub use digest::{DigestLink, LoggedAttempt};
 
 /// Domain separation from other uses of the key.

@@ -25,7 +25,6 @@ mod heartbeat;
 mod shift;
 
 pub use heartbeat::HeartbeatPart;
-#[doc(hidden)]
 pub use shift::ShiftPart;
 
 /// A webhook payload.
@@ -69,11 +68,9 @@ pub struct Data {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<WarningPart>,
     /// Present only in `report.uptime`.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<Box<Summary>>,
     /// Present only in `shift.started`.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shift: Option<Box<ShiftPart>>,
 }
@@ -149,7 +146,6 @@ pub struct RegionsPart {
     /// The total number of regions.
     pub assigned: usize,
     /// Those in `passing` whose latest check is from before the failure began. Omitted if empty.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_rechecked: Vec<String>,
 }

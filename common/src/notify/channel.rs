@@ -53,10 +53,8 @@ pub struct ChannelOptions {
     pub fallback: Option<String>,
     /// The time zone of notifications.
     pub time_zone: Option<Zone>,
-    #[doc(hidden)]
     pub report: ReportUpdate,
     /// Only for rotations.
-    #[doc(hidden)]
     pub notify_shifts: Option<bool>,
 }
 
@@ -73,7 +71,6 @@ impl From<Option<String>> for ChannelOptions {
 
 impl Channel {
     /// Whether this is a rotation with the channel as a member, an unexpired override or `otherwise`.
-    #[doc(hidden)]
     #[must_use]
     pub fn can_put_on_call(
         &self,
@@ -111,7 +108,6 @@ impl Channel {
     /// Returns a warning if open incidents were sent with settings that `new` replaces. It includes
     /// [`Self::stranded_alerts_warning`]. They are not resent automatically, because rotating a key would
     /// page twice.
-    #[doc(hidden)]
     #[must_use]
     pub fn changed_settings_warning<'a>(
         &self,
@@ -212,7 +208,6 @@ pub enum ChannelKind {
 }
 
 impl ChannelKind {
-    #[doc(hidden)]
     #[must_use]
     pub fn rotation(&self) -> Option<&Rotation> {
         match self {
@@ -221,7 +216,6 @@ impl ChannelKind {
         }
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_rotation(&self) -> bool {
         matches!(self, Self::Rotation(_))
@@ -272,7 +266,6 @@ impl ChannelKind {
     }
 
     /// The values of a webhook's masked headers, not all of which are encrypted.
-    #[doc(hidden)]
     #[must_use]
     pub fn masked_headers(&self) -> Vec<&StoredValue> {
         let Self::Webhook { headers, .. } = self else {
@@ -313,7 +306,6 @@ impl ChannelKind {
     }
 
     /// Whether its notifications are phone calls.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_call(&self) -> bool {
         matches!(self, Self::Post { service, .. } if service.name == TWILIO_CALL.name)

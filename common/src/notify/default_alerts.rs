@@ -42,7 +42,6 @@ impl DefaultAlerts {
 
 /// Returns a warning if a change of the rotation `former` leaves channels without any rotation, so
 /// that default routing notifies them at all times. `after` is the routing after the change.
-#[doc(hidden)]
 #[must_use]
 pub fn former_members_warning(former: &Channel, after: &Routing) -> Option<String> {
     let rotation = former.kind.rotation()?;

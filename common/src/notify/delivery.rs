@@ -53,7 +53,6 @@ mod copies;
 mod digests;
 mod effects;
 mod lane;
-#[doc(hidden)]
 pub mod limit_notice;
 mod outcome;
 mod pace;
@@ -63,10 +62,8 @@ mod queue;
 mod rate_limit;
 mod rejections;
 mod settled;
-#[doc(hidden)]
 pub mod smtp;
 mod successors;
-#[doc(hidden)]
 pub mod unstored;
 mod waiting;
 
@@ -217,7 +214,6 @@ impl Delivery {
     }
 
     /// A subject's escalation steps that have not fired.
-    #[doc(hidden)]
     pub fn waiting_steps(&self, subject: &RowSubject) -> impl Iterator<Item = &OutboxEntry> {
         let entries = self.waiting.of(subject);
         entries.filter(|entry| entry.purpose == Purpose::Step)

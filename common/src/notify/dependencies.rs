@@ -23,7 +23,6 @@ use crate::notify::matching::{Case, silences};
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 
-#[doc(hidden)]
 pub mod coverage;
 mod grace;
 mod outage;
@@ -87,7 +86,6 @@ impl fmt::Display for Holder<'_> {
 }
 
 /// The checks or pings of a dependent.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Observed {
     /// The last success before its current failure, if known.
@@ -97,7 +95,6 @@ pub struct Observed {
 }
 
 /// Limits the outage of each ancestor, given with its incident, to what it covers, and then calls [`update`].
-#[doc(hidden)]
 #[must_use]
 pub fn evaluate<'a>(
     incident: &Incident,
@@ -160,7 +157,6 @@ pub fn evaluate<'a>(
 
 /// Whether an ancestor's incident is too old to explain the failure of a dependent that passed at this time.
 /// Planned work can affect a dependent at any time.
-#[doc(hidden)]
 #[must_use]
 pub fn is_unrelated(ancestor: &Incident, passed_at: Time, routing: &Routing, now: Time) -> bool {
     // A widening from global to global starts no hold, because no transition ends that total outage.
@@ -382,7 +378,6 @@ pub fn affects_held_rows(incident: &Incident, record: &Dependencies) -> bool {
 }
 
 /// Whether a held notification would be sent if the selected ancestors stopped holding it.
-#[doc(hidden)]
 #[must_use]
 pub fn is_released_without(incident: &Incident, is_selected: impl Fn(MonitorId) -> bool) -> bool {
     let mut record = incident.scheduled.dependencies.clone();

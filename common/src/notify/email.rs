@@ -23,7 +23,6 @@ pub fn addresses(texts: &[String]) -> Vec<String> {
 }
 
 /// How the removal of a member affects a channel, if it does. The remedy follows a semicolon.
-#[doc(hidden)]
 #[must_use]
 pub fn removal_warning<'a>(
     channel: &Channel,

@@ -174,7 +174,6 @@ fn unused_channels<'a>(
 }
 
 /// Whether a route gives the system incidents of this severity a recipient.
-#[doc(hidden)]
 #[must_use]
 pub fn is_system_routed(severity: Severity, routing: &Routing) -> bool {
     let mut picks = picks(&Case::system(severity), &[], routing).into_iter();
@@ -206,7 +205,6 @@ pub fn shares_system_incidents<'a>(
 
 /// The warning about the webhooks that receive an incident's opening from a route, but no later page.
 /// It is not one of the [`Gaps`], because a ticket system may want that filter.
-#[doc(hidden)]
 #[must_use]
 pub fn filtered_webhooks_warning(
     route: &Route,

@@ -123,7 +123,6 @@ pub fn await_checks(
 /// "Up for now" promises that short failures cause no notification, so escalation steps and
 /// reminders wait until a relapse is notified. An opening waits only for the next failure, because
 /// its channel knows nothing of the incident yet.
-#[doc(hidden)]
 #[must_use]
 pub fn is_passing(incident: &Incident, kind: Kind) -> bool {
     incident.up_since().is_some() || (kind == Kind::FollowUp && incident.up_for_now().is_some())

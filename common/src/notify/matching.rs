@@ -49,7 +49,6 @@ pub enum About<'a> {
 
 impl<'a> Case<'a> {
     /// A global incident of a monitor or heartbeat.
-    #[doc(hidden)]
     #[must_use]
     pub fn outage(
         name: &'a Name,
@@ -261,7 +260,6 @@ pub fn concerns(
 
 impl Routing {
     /// Whether a maintenance window covers a monitor or heartbeat.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_in_maintenance(
         &self,

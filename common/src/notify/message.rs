@@ -22,7 +22,6 @@ use crate::notify::zone::Zone;
 mod digest;
 mod heartbeat;
 mod incoming;
-#[doc(hidden)]
 pub mod report;
 mod shift;
 mod warning;
@@ -75,7 +74,6 @@ pub struct Fact {
 
 impl Fact {
     /// The label and the value to display.
-    #[doc(hidden)]
     #[must_use]
     pub fn parts(&self) -> (&str, &str) {
         let value = self.value.as_str();
@@ -198,7 +196,6 @@ impl Message {
     }
 
     /// Gives a test the priority of a critical alert.
-    #[doc(hidden)]
     #[must_use]
     pub fn into_critical(self) -> Self {
         Self {

@@ -34,7 +34,6 @@ impl OnCall {
 impl Routing {
     /// Determines who is on duty, and returns when that can next change. Call it again then, and
     /// after any change of the channels, the overrides or `failing`.
-    #[doc(hidden)]
     pub fn set_on_call(
         &mut self,
         overrides: &BTreeMap<ChannelId, Overrides>,
@@ -62,7 +61,6 @@ impl Routing {
 
     /// Replaces each rotation in a list with its channels on duty, without duplicates. Before
     /// [`Self::set_on_call`], a rotation stands for all of its members.
-    #[doc(hidden)]
     #[must_use]
     pub fn expand(&self, listed: &[ChannelId]) -> Vec<ChannelId> {
         let mut channels = Vec::with_capacity(listed.len());
@@ -77,14 +75,12 @@ impl Routing {
     }
 
     /// Whether a channel is on duty in any rotation.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_on_duty(&self, channel: ChannelId) -> bool {
         self.on_call.on_duty.contains(&channel)
     }
 
     /// Whether [`Self::set_on_call`] found a rotation.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_rotations(&self) -> bool {
         !self.on_call.by_rotation.is_empty()

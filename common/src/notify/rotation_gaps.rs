@@ -61,7 +61,6 @@ pub fn problems(
 
 /// The problems that a change causes in the period that it affects, each with its remedy. That
 /// includes a problem that already existed at other times.
-#[doc(hidden)]
 #[must_use]
 pub fn added_problems(
     before: Schedule<'_>,

@@ -54,7 +54,6 @@ pub trait RouteNames {
     /// Looks up a channel by name or ID.
     fn channel(&self, reference: &str) -> Option<ChannelId>;
 
-    #[doc(hidden)]
     fn is_rotation(&self, _channel: ChannelId) -> bool {
         false
     }

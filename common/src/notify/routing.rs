@@ -28,17 +28,13 @@ pub struct Routing {
     /// The epoch from which the idempotency keys of incidents and warnings derive.
     pub epoch: Epoch,
     /// The channels whose report has `only`.
-    #[doc(hidden)]
     pub report_only: BTreeSet<ChannelId>,
     /// The channels that have a report.
-    #[doc(hidden)]
     pub with_report: BTreeSet<ChannelId>,
     /// The channels that have not delivered since they were reported as failing, and those of an
     /// untrusted project that have no member to email.
-    #[doc(hidden)]
     pub failing: BTreeSet<ChannelId>,
     /// Who is on duty, as of the last [`Self::set_on_call`].
-    #[doc(hidden)]
     pub on_call: OnCall,
 }
 
@@ -46,21 +42,18 @@ impl Routing {
     /// The channels that a rule for all channels selects. Use this wherever no route or list names
     /// the recipients, because the others must not receive alerts about arbitrary monitors.
     /// Rotations and their members who are off duty are omitted.
-    #[doc(hidden)]
     pub fn default_channels(&self) -> impl DoubleEndedIterator<Item = &Channel> {
         let all = self.channels.values();
         all.filter(|it| self.receives_any_alert(it) && !self.on_call.is_off_duty(it.id))
     }
 
     /// The [default channels](Self::default_channels) of any shift, and the others that a route selects.
-    #[doc(hidden)]
     pub fn alert_channels(&self) -> impl DoubleEndedIterator<Item = &Channel> {
         let all = self.channels.values();
         all.filter(|it| self.receives_any_alert(it) || self.is_in_route(it.id))
     }
 
     /// The [alert channels](Self::alert_channels), the `assigned` ones, and their fallbacks.
-    #[doc(hidden)]
     #[must_use]
     pub fn alert_recipients(&self, assigned: &[ChannelId]) -> BTreeSet<ChannelId> {
         let direct = self
@@ -72,14 +65,12 @@ impl Routing {
             .collect()
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn has_alert_channels(&self) -> bool {
         self.alert_channels().next().is_some()
     }
 
     /// Whether any of the [alert channels](Self::alert_channels) or their fallbacks works.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_working_alert_channel(&self) -> bool {
         let mut recipients = self.alert_recipients(&[]).into_iter();
@@ -88,7 +79,6 @@ impl Routing {
 
     /// Whether channels exist, but all are limited to reports and no route sends them system
     /// incidents.
-    #[doc(hidden)]
     #[must_use]
     pub fn omits_system_incidents(&self) -> bool {
         let has_recipient = |severity| !picks(&Case::system(severity), &[], self).is_empty();
@@ -96,7 +86,6 @@ impl Routing {
     }
 
     /// Whether critical system incidents have a recipient, but those with a lower severity do not.
-    #[doc(hidden)]
     #[must_use]
     pub fn omits_system_warnings(&self) -> bool {
         let has_recipient = |severity| !picks(&Case::system(severity), &[], self).is_empty();

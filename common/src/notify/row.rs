@@ -90,14 +90,12 @@ impl OutboxEntry {
     }
 
     /// Makes a `channel test` critical.
-    #[doc(hidden)]
     #[must_use]
     pub fn into_critical_test(self) -> Self {
         let seq = CRITICAL_TEST_SEQ;
         Self { seq, ..self }
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn is_critical_test(&self) -> bool {
         self.event == "test" && self.seq == CRITICAL_TEST_SEQ

@@ -38,12 +38,10 @@ pub mod slack;
 pub mod teams;
 pub mod telegram;
 pub mod twilio;
-#[doc(hidden)]
 pub mod twilio_call;
 
 pub use http::{FORM, Header, JSON, Method, bearer, endpoint};
 use http::{split_endpoint, without_parameter};
-#[doc(hidden)]
 pub use pager::partial_alert_state;
 use secrets::{redacted_excerpt, url_secrets};
 pub use settings::{ACCESS_TOKEN, FROM, Setting, Settings, TO, URL, phone_number};

@@ -218,7 +218,6 @@ pub fn fire(
 
 /// The time and channels of the earliest of an incident's `waiting` steps. It omits those that
 /// [`fire`] would cancel, and those that are held, whose time is not known.
-#[doc(hidden)]
 #[must_use]
 pub fn next(
     waiting: &[OutboxEntry],

@@ -111,7 +111,6 @@ pub fn unheard<'a>(watched: impl IntoIterator<Item = Watched<'a>>, routing: &Rou
 
 /// The unrouted monitors and heartbeats that should alert, most severe first, and those with the
 /// severity `info`, which users may leave unrouted on purpose.
-#[doc(hidden)]
 pub fn by_severity<'a>(
     watched: impl IntoIterator<Item = Watched<'a>>,
     routing: &Routing,

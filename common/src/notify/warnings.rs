@@ -33,7 +33,6 @@ use crate::notify::silenced::{NOW_A_ROTATION, postpone, release, withdraw};
 use crate::warning::{PartialFailure, Warning, WarningAbout};
 
 /// Creates the outbox entries for a monitor's warning, including those for its further recipients.
-#[doc(hidden)]
 pub fn entries(
     warning: &Warning,
     spec: &MonitorSpec,

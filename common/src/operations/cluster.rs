@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
-#[doc(hidden)]
 pub mod handover;
 
 /// How long a lease lasts, by the database's clock.
@@ -160,7 +159,6 @@ impl Listed {
     }
 
     /// Whether this is a standby that could replace the leader.
-    #[doc(hidden)]
     #[must_use]
     pub fn can_take_over(&self, leader: &Member) -> bool {
         !self.leads && !self.is_gone() && self.member.format >= leader.format

@@ -14,11 +14,8 @@ use crate::notify::routing::Routing;
 pub mod disk;
 pub mod lost_commits;
 pub mod outage;
-#[doc(hidden)]
 pub mod outage_protocol;
-#[doc(hidden)]
 pub mod retention;
-#[doc(hidden)]
 pub mod timers;
 
 /// What a leader has in memory, and can still use after its store has failed.

@@ -308,7 +308,6 @@ impl Outcomes {
 impl Referrers<'_> {
     /// Returns the updates that add the lost references again. `monitors` and `heartbeats` must
     /// include the former dependents.
-    #[doc(hidden)]
     #[must_use]
     pub fn restore(&self, restored: &[Restored<'_>], mut context: Context<'_>) -> Updates {
         let mut pending = Pending::of(restored, &context);

@@ -75,7 +75,6 @@ impl<'a> Calendar<'a> {
     }
 
     /// Makes [`Self::recipients`] treat these channels like disabled ones.
-    #[doc(hidden)]
     #[must_use]
     pub const fn with_failing(mut self, failing: &'a BTreeSet<ChannelId>) -> Self {
         self.failing = Some(failing);
@@ -173,7 +172,6 @@ impl<'a> Calendar<'a> {
 
     /// The current shift and the following ones, each with its start. The list ends once it reaches
     /// `until` and every member has had a turn, or after `limit` shifts.
-    #[doc(hidden)]
     #[must_use]
     pub fn upcoming(
         &self,

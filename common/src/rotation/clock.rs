@@ -82,7 +82,6 @@ pub fn instant(local: DateTime, zone: &Zone) -> Time {
 impl Zone {
     /// The end of a period. Whole days are counted on the wall clock, as in a rotation's shifts, and
     /// the rest in elapsed time.
-    #[doc(hidden)]
     #[must_use]
     pub fn end_of_period(&self, from: Time, length: Duration) -> Time {
         let rest = Duration::new(length.as_secs() % 86_400, length.subsec_nanos());

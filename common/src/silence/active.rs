@@ -19,7 +19,6 @@ pub fn active(routing: &Routing, now: Time) -> Vec<(&Silence, Time)> {
 }
 
 /// Whether these silences together leave no channel of the project to notify.
-#[doc(hidden)]
 #[must_use]
 pub fn cover_all_channels(silences: &[&Silence], routing: &Routing) -> bool {
     let is_held = |channel| silences.iter().any(|it| it.channels.contains(channel));

@@ -132,7 +132,6 @@ impl Silence {
     }
 
     /// Whether it is a one-time window that was ended, and would otherwise still apply.
-    #[doc(hidden)]
     #[must_use]
     pub fn was_ended_early(&self, now: Time) -> bool {
         self.ended_at.is_some()

@@ -96,7 +96,6 @@ impl SilenceEdit {
 
     /// A warning if this edit has moved the start of a recurring window, but not its end time. That
     /// is not an error, because scripts may extend a window this way.
-    #[doc(hidden)]
     #[must_use]
     pub fn length_warning(&self, stored: &Silence, edited: &Silence, now: Time) -> Option<String> {
         let (

@@ -45,7 +45,6 @@ pub struct PolicyOutcome {
     /// The delay before a regional incident opens.
     pub regional_after: Duration,
     /// How long an outage must last before an incident opens.
-    #[doc(hidden)]
     pub down_after: Duration,
     /// The latest [`INCIDENTS_MAX`] incidents, oldest first.
     pub incidents: VecDeque<SimulatedIncident>,

@@ -119,7 +119,6 @@ impl Accent {
 
     /// `#000000` or `#ffffff`, whichever contrasts more with this color. The WCAG 2 contrast ratio is
     /// always at least 4.58.
-    #[doc(hidden)]
     #[must_use]
     pub fn text_color(self) -> &'static str {
         // Black has luminance 0, and white 1.

@@ -93,7 +93,6 @@ impl<'a> Component<'a> {
 
 impl StatusPage {
     /// The entries as visitors see them, each at the position of its first member.
-    #[doc(hidden)]
     #[must_use]
     pub fn components(&self) -> Vec<Component<'_>> {
         Component::all(&self.entries)
@@ -101,7 +100,6 @@ impl StatusPage {
 
     /// Removes deleted monitors, and the components that lose their last exclusive member. Returns the
     /// names of those components.
-    #[doc(hidden)]
     pub fn remove_deleted(&mut self, is_deleted: impl Fn(&MonitorId) -> bool) -> Vec<String> {
         let components = self.components().into_iter();
         let lost: Vec<_> = components

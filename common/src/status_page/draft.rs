@@ -57,7 +57,6 @@ pub struct StatusPageDraft {
     /// removes it.
     pub website: Option<String>,
     /// Markdown below the page. `None` keeps the stored one, and an empty string removes it.
-    #[doc(hidden)]
     pub footer: Option<String>,
 }
 
@@ -160,7 +159,6 @@ impl StatusPageDraft {
 
     /// `stored` with the draft's website and footer, or `None` if nothing changes. Valid only if
     /// [`Self::check`] passed. `response_times` is separate, because the draft is a released type.
-    #[doc(hidden)]
     #[must_use]
     pub fn changed_details(
         &self,

@@ -84,7 +84,6 @@ pub fn text(input: &str) -> Result<String, String> {
 }
 
 /// Like [`text`], but adds an invalid text to `problems` and returns an empty one.
-#[doc(hidden)]
 pub fn post_text(input: &str, problems: &mut Problems) -> String {
     text(input).unwrap_or_else(|cause| {
         problems.add("text", cause, "enter a message of at most 8,000 characters");

@@ -66,7 +66,6 @@ impl PageEntryStatus {
 
     /// Replaces down with degraded while only flapping keeps the entry's incident open. After a
     /// relapse, down begins at the relapse.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_flapping(self, open: &Incident) -> Self {
         if self.status != PublicStatus::Down {
@@ -107,7 +106,6 @@ impl PageEntryStatus {
 }
 
 /// Why an entry is expected to have no status.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Inactivity {
     Paused,
@@ -116,7 +114,6 @@ pub enum Inactivity {
 }
 
 /// The status of an entry of a page.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct EntryStatus {
     pub standing: PageEntryStatus,

@@ -120,7 +120,6 @@ impl DropReason {
 }
 
 /// Parses the address of a subscriber. A domain without a dot would address the SMTP server's local users.
-#[doc(hidden)]
 #[must_use]
 pub fn parse_address(text: &str) -> Option<Email> {
     Email::parse(text)
@@ -129,7 +128,6 @@ pub fn parse_address(text: &str) -> Option<Email> {
 }
 
 /// The result of [`Subscribers::add`].
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Added {
     /// Includes the pending addresses that were confirmed.
@@ -274,7 +272,6 @@ impl Subscribers {
     ///
     /// # Errors
     /// The number of subscribers that the page would have, if that exceeds [`SUBSCRIBERS_MAX`].
-    #[doc(hidden)]
     pub fn add(
         &self,
         emails: &BTreeSet<Email>,

@@ -38,7 +38,6 @@ impl Names {
     }
 
     /// `name`, shortened if necessary, and with a number if it is in use.
-    #[doc(hidden)]
     pub fn unused(&mut self, name: &str) -> String {
         self.reserve(name, "")
     }

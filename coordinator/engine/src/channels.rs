@@ -24,7 +24,6 @@ use crate::smtp::{Smtp, address};
 mod blocked;
 mod seal;
 
-#[doc(hidden)]
 pub use blocked::Blocked;
 pub use seal::show_once;
 

@@ -149,19 +149,16 @@ impl Metrics {
         Self::with_http(Arc::default())
     }
 
-    #[doc(hidden)]
     pub fn set_standbys(&self, count: usize) {
         self.standbys.set(saturate(count));
     }
 
-    #[doc(hidden)]
     pub fn set_backup_failing(&self, is_failing: bool) {
         let gauge = self.backup_failing.0.get_or_init(Gauge::default);
         gauge.set(is_failing.into());
     }
 
     /// Creates the metrics of one leadership term. The HTTP metrics outlive it.
-    #[doc(hidden)]
     pub fn with_http(http: Arc<HttpMetrics>) -> Self {
         let mut registry = process_registry(&http, true);
         // From half a millisecond to about eight seconds.
@@ -330,7 +327,6 @@ impl Metrics {
 
 impl HttpMetrics {
     /// Encodes the metrics of a standby coordinator.
-    #[doc(hidden)]
     pub fn render_standby(&self) -> String {
         render(&process_registry(self, false))
     }

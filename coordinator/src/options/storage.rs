@@ -53,7 +53,6 @@ pub struct ExtraOptions {
 
 impl ExtraOptions {
     /// Declares that the agents of the configured regions run in this process.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_built_in_agents(self) -> Self {
         Self {

@@ -10,7 +10,6 @@
 
 pub mod automatic;
 mod file;
-#[doc(hidden)]
 pub mod listing;
 mod state_entries;
 

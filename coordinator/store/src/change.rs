@@ -50,15 +50,10 @@ pub enum Change {
     /// Saves a monitor's decision state, with only the ID of its open incident. The incident needs
     /// a [`Change::PutIncident`] in the same or an earlier commit.
     PutDurable(MonitorId, Box<Durable>),
-    #[doc(hidden)]
     PutIntermittentWarning(MonitorId, Box<DegradedWarning>),
-    #[doc(hidden)]
     RemoveIntermittentWarning(MonitorId),
-    #[doc(hidden)]
     PutAddressWarning(MonitorId, Box<DegradedWarning>),
-    #[doc(hidden)]
     RemoveAddressWarning(MonitorId),
-    #[doc(hidden)]
     PutDisruptions(MonitorId, Box<Disruptions>),
     PutHeartbeat(Box<Heartbeat>),
     /// Removes a heartbeat and its decision state, but not its incidents. Remove its pings with
@@ -76,23 +71,15 @@ pub enum Change {
     PutChannel(Box<Channel>),
     /// Removes a channel, its report, its overrides and its shift notices.
     RemoveChannel(ChannelId),
-    #[doc(hidden)]
     PutReport(ChannelId, Box<ChannelReport>),
-    #[doc(hidden)]
     RemoveReport(ChannelId),
-    #[doc(hidden)]
     PutOverrides(ChannelId, Box<Overrides>),
-    #[doc(hidden)]
     RemoveOverrides(ChannelId),
-    #[doc(hidden)]
     PutShiftNotices(ChannelId, Box<ShiftNotices>),
-    #[doc(hidden)]
     RemoveShiftNotices(ChannelId),
     PutRoute(Box<Route>),
     RemoveRoute(RouteId),
-    #[doc(hidden)]
     PutObjective(Box<Objective>),
-    #[doc(hidden)]
     RemoveObjective(ObjectiveId),
     PutSilence(Box<Silence>),
     RemoveSilence(SilenceId),
@@ -101,7 +88,6 @@ pub enum Change {
     PutStatusPage(Box<StatusPage>),
     /// Removes a status page and its details. Each of its posts needs a [`Change::RemovePost`].
     RemoveStatusPage(StatusPageId),
-    #[doc(hidden)]
     PutPageDetails(StatusPageId, Box<PageDetails>),
     PutPost(StatusPageId, Box<Post>),
     /// Removes a post by its number.
@@ -114,9 +100,7 @@ pub enum Change {
     PutMailingProgress(StatusPageId, Box<Progress>),
     /// Removes a status page's mailings and their cursor.
     RemoveMailings(StatusPageId),
-    #[doc(hidden)]
     PutRemoval(Arc<Removal>),
-    #[doc(hidden)]
     DeleteRemoval(ObjectId),
     PutRegion(RegionRecord),
     RemoveRegion(Region),
@@ -141,13 +125,11 @@ pub enum Change {
     PutPingKey(PingKeyRecord),
     RemovePingKey(ProjectId),
     /// Deleted with its project.
-    #[doc(hidden)]
     PutIncomingKey(IncomingKey),
     PutProject(Project),
     /// Removes only the project's own record and its email count.
     RemoveProject(ProjectId),
     PutEmailCount(ProjectId, EmailCount),
-    #[doc(hidden)]
     PutSettings(Box<StoredSettings>),
     /// An account, a member, a session or a one-time link changed.
     Account(AccountChange),
@@ -161,7 +143,6 @@ pub enum Change {
 
 impl Change {
     /// Saves a monitor's warning about a partial failure, or removes it.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_partial_warning(
         id: MonitorId,
@@ -177,7 +158,6 @@ impl Change {
     }
 
     /// The project of the resource that this change saves, if users configure such resources.
-    #[doc(hidden)]
     pub fn resource_owner(&self) -> Option<ProjectId> {
         match self {
             Self::PutMonitor(it) => Some(it.project),
@@ -251,7 +231,6 @@ pub struct State {
     pub accounts: Accounts,
     /// How often each system cause has opened an incident.
     pub generations: BTreeMap<String, u64>,
-    #[doc(hidden)]
     pub settings: StoredSettings,
 }
 
@@ -442,7 +421,6 @@ pub struct PingKeyRecord {
 
 /// A project's key for incoming alerts. It is independent of the ping key, so that rotating one never breaks
 /// the other.
-#[doc(hidden)]
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct IncomingKey {
     pub project: ProjectId,

@@ -158,7 +158,6 @@ impl DataDir {
     }
 
     /// Requests a backup of the stores if opening them raises the data format.
-    #[doc(hidden)]
     pub fn back_up_before_upgrade(&self, backups: Arc<AutoBackups>) {
         if (automatic::OLDEST_FORMAT..FORMAT).contains(&self.format) {
             *self
@@ -213,7 +212,6 @@ impl DataDir {
 
     /// Fails if both stores are missing, but their automatic backups exist. An empty installation
     /// would monitor nothing, and replace the backups.
-    #[doc(hidden)]
     pub fn check_no_backups_await_restore(&self) -> Result<(), DataDirError> {
         let has_store = self.state().exists() || self.history().exists();
         match has_store || !self.path.join(automatic::DIRECTORY).exists() {

@@ -198,20 +198,17 @@ impl DiskHistory {
     }
 
     /// Starts flushing the write buffers. Afterward, a damaged journal can only lose later writes.
-    #[doc(hidden)]
     pub async fn flush_buffers(&self) -> Result<(), StoreError> {
         self.run(|tables| tables.flush_buffers(Duration::ZERO))
             .await
     }
 
     /// Starts flushing the large buffers of pings, which a small installation would keep for a day.
-    #[doc(hidden)]
     pub async fn flush_pings(&self) -> Result<(), StoreError> {
         self.run(|tables| tables.flush_pings()).await
     }
 
     /// Starts deleting the journals that idle tables retain.
-    #[doc(hidden)]
     pub async fn release_journals(&self) -> Result<(), StoreError> {
         self.run(|tables| tables.release_journals()).await
     }

@@ -37,7 +37,6 @@ pub enum StoreError {
         /// `state` or `history`.
         store: &'static str,
     },
-    #[doc(hidden)]
     #[error(transparent)]
     TimeZone(UnknownTimeZone),
 }

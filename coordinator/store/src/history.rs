@@ -23,7 +23,6 @@ use super::CommitNo;
 pub const SEAL_AGE: Duration = Duration::from_mins(6);
 
 /// How long raw results and events are kept.
-#[doc(hidden)]
 pub const RAW_RETENTION: Duration = Duration::from_hours(7 * 24);
 
 /// Whether sealing waits for a group whose newest result started at `latest`. It does not wait for a
@@ -226,7 +225,6 @@ pub enum HistoryRecord {
     /// A closed incident that is archived from the state store.
     Incident(Box<Incident>),
     Event(EventRecord),
-    #[doc(hidden)]
     Change(Box<crate::undo::ChangeRecord>),
 }
 

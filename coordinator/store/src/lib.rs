@@ -67,7 +67,6 @@ mod sled_state;
 mod tables;
 pub mod tls;
 pub mod token;
-#[doc(hidden)]
 pub mod undo;
 
 pub use change::{
@@ -78,7 +77,6 @@ pub use data_dir::{DataDir, DataDirError};
 pub use disk_history::DiskHistory;
 pub use disk_state::DiskState;
 pub use error::{Health, StoreError, UnknownTimeZone};
-#[doc(hidden)]
 pub use history::RAW_RETENTION;
 pub use history::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, DeliveryResult, EventRecord,
@@ -108,7 +106,6 @@ pub trait StateStore: Send + Sync {
 
     /// Like [`Self::load`], with compact monitors and the records that [`State`] lacks. The default
     /// omits those records, so a store that wraps another must forward this method.
-    #[doc(hidden)]
     async fn load_compact(&self) -> Result<Loaded, StoreError> {
         Ok(self.load().await?.into())
     }
@@ -131,7 +128,6 @@ pub trait StateStore: Send + Sync {
     async fn commit(&self, changes: Vec<Change>) -> Result<CommitNo, StoreError>;
 
     /// Like [`Self::commit`], for changes that are too large to hold in memory unless encoded.
-    #[doc(hidden)]
     async fn commit_iter(
         &self,
         changes: &mut (dyn Iterator<Item = Change> + Send),
@@ -148,7 +144,6 @@ pub trait StateStore: Send + Sync {
 
     /// The encryption of monitors, for their copies in other records. A store that wraps another must
     /// forward this method.
-    #[doc(hidden)]
     fn encryption(&self) -> Arc<dyn Seal> {
         Arc::new(Plain)
     }
@@ -335,7 +330,6 @@ pub trait HistoryStore: Send + Sync {
     async fn drop_before(&self, time: Time) -> Result<(), StoreError>;
 
     /// The changes that a query selects, newest first. Unless overridden, there are none.
-    #[doc(hidden)]
     async fn changes(
         &self,
         _query: undo::ChangeQuery,
@@ -344,7 +338,6 @@ pub trait HistoryStore: Send + Sync {
     }
 
     /// Deletes the changes that `retention` does not keep, of one project or of all.
-    #[doc(hidden)]
     async fn expire_changes(
         &self,
         _retention: undo::ChangeRetention,
@@ -354,7 +347,6 @@ pub trait HistoryStore: Send + Sync {
     }
 
     /// This store, if it is on disk or in PostgreSQL. Backups and log retention work on its tables.
-    #[doc(hidden)]
     fn persistent(&self) -> Option<&DiskHistory> {
         None
     }

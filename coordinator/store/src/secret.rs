@@ -112,7 +112,6 @@ impl SecretKey {
     }
 
     /// The HMAC-SHA256 of `purpose` under this key.
-    #[doc(hidden)]
     pub fn derive(&self, purpose: &[u8]) -> Vec<u8> {
         hmac::sign(&self.0.hmac_key, purpose).as_ref().to_vec()
     }

@@ -96,7 +96,6 @@ impl Authority {
     }
 
     /// The certificate that matches the CA key, in DER format, if the file contains one.
-    #[doc(hidden)]
     pub fn der(&self) -> Option<Vec<u8>> {
         certificate_for_key(&self.pem, &self.key)
     }

@@ -49,7 +49,6 @@ pub fn project_key(key: &SecretKey) -> (String, PingKeyRecord) {
 }
 
 /// Generates a key for incoming alerts. The engine sets its project and its predecessor.
-#[doc(hidden)]
 #[must_use]
 pub fn incoming_key(key: &SecretKey) -> IncomingKey {
     let text = format!("ak_{}", random::alphanumeric::<GENERATED_TOKEN_LEN>());

@@ -40,7 +40,6 @@ impl Hosts {
     }
 
     /// Also allows the host of this origin.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_origin(self, origin: Option<&Url>) -> Self {
         let operator = origin.and_then(Url::host_str).map(str::to_owned);
@@ -60,7 +59,6 @@ impl Hosts {
     }
 
     /// Whether a request's host is allowed, or was accepted by the standby that forwarded it.
-    #[doc(hidden)]
     pub fn allow_request(&self, request: &Request) -> bool {
         request.extensions().get::<KnownHost>().is_some()
             || request_host(request).is_some_and(|host| self.allow(host))

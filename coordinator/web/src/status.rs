@@ -133,7 +133,6 @@ impl PublicPages {
     }
 
     /// Like [`Self::new`], with the key that signs sessions and the HTTP server's connection limit.
-    #[doc(hidden)]
     pub fn with_key(
         access: StatusPageAccess,
         key: SecretKey,
@@ -155,7 +154,6 @@ impl PublicPages {
     }
 
     /// The custom domain in a request's `Host` header, or the one that a reverse proxy reported.
-    #[doc(hidden)]
     pub fn custom_domain<B>(&self, request: &Request<B>) -> Option<CustomDomain> {
         let direct = request_host(request).and_then(|host| self.page_of_host(host));
         let is_forwarded = direct.is_none();

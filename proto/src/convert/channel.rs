@@ -50,7 +50,6 @@ pub fn channel_to_wire(
 }
 
 /// The unvalidated settings of a rotation.
-#[doc(hidden)]
 pub fn rotation_from_wire(wire: &v1::RotationChannel, problems: &mut Problems) -> RotationDraft {
     let shift = wire.shift.as_ref().and_then(span);
     if wire.shift.is_some() && shift.is_none() {
@@ -66,7 +65,6 @@ pub fn rotation_from_wire(wire: &v1::RotationChannel, problems: &mut Problems) -
 }
 
 /// The settings of a report, without its next time.
-#[doc(hidden)]
 #[must_use]
 pub fn report_to_wire(settings: &ReportSettings) -> v1::ChannelReport {
     let every = match settings.every {
@@ -86,7 +84,6 @@ pub fn report_to_wire(settings: &ReportSettings) -> v1::ChannelReport {
 }
 
 /// Validates the report of a request. An absent or invalid one keeps the stored report.
-#[doc(hidden)]
 pub fn report_from_wire(wire: Option<v1::ChannelReport>, problems: &mut Problems) -> ReportUpdate {
     let Some(wire) = wire else {
         return ReportUpdate::Keep;
@@ -116,7 +113,6 @@ pub fn report_from_wire(wire: Option<v1::ChannelReport>, problems: &mut Problems
 
 impl v1::Channel {
     /// The `notify_shifts` of a rotation, if it is specified.
-    #[doc(hidden)]
     #[must_use]
     pub const fn notify_shifts(&self) -> Option<bool> {
         match &self.kind {
@@ -126,7 +122,6 @@ impl v1::Channel {
     }
 
     /// Sets `notify_shifts` in a rotation that does not specify it.
-    #[doc(hidden)]
     pub fn fill_notify_shifts(&mut self, is_enabled: bool) {
         if let Some(Kind::Rotation(rotation)) = &mut self.kind {
             rotation.notify_shifts.get_or_insert(is_enabled);
@@ -136,7 +131,6 @@ impl v1::Channel {
 
 impl v1::ChannelReport {
     /// The value that removes a report.
-    #[doc(hidden)]
     #[must_use]
     pub fn off() -> Self {
         Self {

@@ -18,9 +18,7 @@ use super::{annotations, dependencies, duration, mask, timestamp};
 use crate::v1;
 use crate::v1::monitor_spec::Kind as WireKind;
 
-#[doc(hidden)]
 pub mod bulk;
-#[doc(hidden)]
 pub mod summary;
 
 /// The draft of a new monitor.

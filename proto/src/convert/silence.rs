@@ -44,7 +44,6 @@ pub fn draft_from_wire(wire: v1::CreateSilenceRequest) -> Result<SilenceDraft, P
 ///
 /// # Errors
 /// The mask contains an unknown field, or a value cannot be represented in an edit.
-#[doc(hidden)]
 pub fn edit_from_wire(wire: v1::UpdateSilenceRequest) -> Result<SilenceEdit, Problems> {
     const PATHS: [&str; 13] = [
         "reason",

@@ -78,7 +78,6 @@ impl v1::PolicyOutcome {
 
     /// Like [`Self::policy_text`], but omits the settings that need several regions unless
     /// `has_scopes` is set.
-    #[doc(hidden)]
     #[must_use]
     pub fn settings_text(&self, has_scopes: bool) -> String {
         let delay = self.regional_after.as_ref().and_then(span);

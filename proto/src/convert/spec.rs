@@ -26,12 +26,10 @@ pub use moved::moved_secrets;
 /// The placeholder for a secret.
 pub const MASK: &str = "…";
 /// The spelling of [`MASK`] in configuration files.
-#[doc(hidden)]
 pub const KEEP: &str = "keep";
 
 /// Whether a request header refers to its stored value. The CLI exports every `…` as `keep`, but
 /// converts it back only for the names of [`is_secret_header`].
-#[doc(hidden)]
 #[must_use]
 pub fn is_header_placeholder(name: &str, value: &str) -> bool {
     value == MASK || (value == KEEP && is_masked_header(name) && !is_secret_header(name))
@@ -64,7 +62,6 @@ macro_rules! carries_kind {
 carries_kind!(v1::assignment::Kind, store::v1::spec::Kind);
 
 /// Decodes and validates a check. Returns `None` if this version does not know its type.
-#[doc(hidden)]
 pub fn kind_from_wire(wire: &WireKind) -> Result<Option<Kind>, Problems> {
     let mut problems = Problems::none();
     let Some(draft) = kind_draft_from_wire(wire, &mut problems) else {

@@ -84,7 +84,6 @@ impl Message {
     ///
     /// # Errors
     /// As for [`write`](Self::write).
-    #[doc(hidden)]
     pub fn write_only(
         self,
         selection: &Selection,
@@ -129,7 +128,6 @@ impl Message {
     ///
     /// # Errors
     /// As for [`write`](Self::write).
-    #[doc(hidden)]
     pub fn write_selected(
         self,
         field: &Field,

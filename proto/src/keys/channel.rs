@@ -156,7 +156,6 @@ static ROTATION: Table<v1::Channel> = Table {
     one_of: None,
 };
 
-#[doc(hidden)]
 #[rustfmt::skip] // one or two lines per key
 pub static REPORT: Table<v1::Channel> = Table {
     what: "a report",

@@ -130,7 +130,6 @@ pub fn kind_draft_from_wire(
 }
 
 /// The heading of the check types that belong to no [`Family`].
-#[doc(hidden)]
 pub const OTHER_FAMILY: &str = "Other";
 
 /// The group in which the dashboard offers a check type.

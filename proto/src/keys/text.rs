@@ -55,7 +55,6 @@ pub fn label(text: &str) -> Result<(String, String), Unreadable> {
 ///
 /// # Errors
 /// The `=` is missing.
-#[doc(hidden)]
 pub fn pair(text: &str) -> Result<v1::NamedValue, Unreadable> {
     let missing = || Unreadable::new("the value has no `=`", "use NAME=VALUE");
     let (name, value) = text.split_once('=').ok_or_else(missing)?;

@@ -243,7 +243,6 @@ impl JsonAssertion {
     }
 
     /// Whether evaluating it can take seconds, even on a small document.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_costly(&self) -> bool {
         path_guard::compiles_patterns(&self.text[..self.path_end])

@@ -16,7 +16,6 @@ pub fn value(body: &str, name: &str) -> Option<String> {
 
 /// The fields of a multipart body, as `curl -F` sends them, except files. Each value ends with the
 /// line break before the next boundary.
-#[doc(hidden)]
 pub fn parts(text: &str) -> impl Iterator<Item = (&str, &str)> {
     // The first line is the boundary.
     let boundary = text.lines().next().unwrap_or_default().trim_end();

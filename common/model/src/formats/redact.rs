@@ -79,7 +79,6 @@ pub fn is_secret_header(name: &str) -> bool {
 
 /// Whether a request header's value is hidden wherever it is shown. This covers more names than
 /// [`is_secret_header`], which cannot grow because it also decides redirects and validation.
-#[doc(hidden)]
 #[must_use]
 pub fn is_masked_header(name: &str) -> bool {
     let name = name.to_ascii_lowercase();

@@ -248,7 +248,6 @@ pub fn is_pasted(c: char) -> bool {
 
 /// User input as an error quotes it: with control characters escaped, and with `…` if it was cut. Mask
 /// secrets first, because a part of one is no longer recognized.
-#[doc(hidden)]
 #[must_use]
 pub fn excerpt(input: &str) -> String {
     const CHARS_MAX: usize = 100;
@@ -265,7 +264,6 @@ pub fn excerpt(input: &str) -> String {
 }
 
 /// `text` in at most `max` bytes, including the `…` that marks a cut.
-#[doc(hidden)]
 #[must_use]
 pub fn truncate(text: &str, max: usize) -> Cow<'_, str> {
     if text.len() <= max {

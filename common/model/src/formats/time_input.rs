@@ -88,7 +88,6 @@ impl TimeInput {
     }
 
     /// The zone of a date and time that ends in `UTC` or an IANA name, with or without brackets.
-    #[doc(hidden)]
     #[must_use]
     pub fn named_zone(text: &str) -> Option<TimeZone> {
         let Ok(Self::Instant(_)) = Self::parse(text) else {

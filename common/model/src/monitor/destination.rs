@@ -36,7 +36,6 @@ impl MovedSecrets {
     }
 
     /// Sets the names that the warning lists instead of the field `secret`.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_variables(self, variables: Vec<String>) -> Self {
         Self { variables, ..self }
@@ -131,7 +130,6 @@ impl Destination {
 
 impl Kind {
     /// Like the check hash, but covers only the check type, the target, how it is reached, and `invert`.
-    #[doc(hidden)]
     #[must_use]
     pub fn target_hash(&self, invert: bool) -> CheckHash {
         let mut input = format!("{}\0{invert}\0{}", self.as_str(), self.target());

@@ -11,7 +11,6 @@
 
 mod address;
 pub(super) mod bounds;
-#[doc(hidden)]
 pub mod common;
 mod query;
 mod request;
@@ -48,7 +47,6 @@ pub const TIMEOUT_MIN: Duration = Duration::from_millis(100);
 /// The default time that a regional failure must last to open an incident.
 pub const REGIONAL_AFTER_DEFAULT: Duration = Duration::from_secs(300);
 /// The longest `down_after`.
-#[doc(hidden)]
 pub const DOWN_AFTER_MAX: Duration = Duration::from_hours(24);
 pub const REGIONS_MAX: usize = 100;
 pub const LABELS_MAX: usize = 32;
@@ -77,7 +75,6 @@ pub struct MonitorDraft {
     /// How long a regional failure must last to open an incident. Zero disables regional incidents.
     pub regional_after: Option<Duration>,
     /// How long an outage must last before an incident opens.
-    #[doc(hidden)]
     pub down_after: Option<Duration>,
     /// `critical`, `warning` or `info`.
     pub severity: Option<String>,
@@ -165,7 +162,6 @@ impl MonitorDraft {
     ///
     /// # Errors
     /// Those of [`Self::check`], and the regions of a script check that are missing or not allowed.
-    #[doc(hidden)]
     pub fn check_to_save(&self, known: &Known<'_>) -> Result<MonitorSpec, Problems> {
         let checked = self.check(known);
         let (message, remedy) = match (&self.kind, &self.regions) {

@@ -34,25 +34,21 @@ pub fn fields(spec: &MonitorSpec, channel: &dyn Fn(ChannelId) -> String) -> Vec<
     fields
 }
 
-#[doc(hidden)]
 pub fn labels_field(labels: &BTreeMap<String, String>) -> Field {
     let labels: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v}")).collect();
     Field::new("labels", labels.join(","))
 }
 
 /// The channels that are notified in addition to those that routes select.
-#[doc(hidden)]
 pub fn notify_field(notify: &[ChannelId], channel: &dyn Fn(ChannelId) -> String) -> Field {
     let notify: Vec<String> = notify.iter().map(|id| channel(*id)).collect();
     Field::new("notify", notify.join(","))
 }
 
-#[doc(hidden)]
 pub fn description_field(annotations: &Annotations) -> Field {
     Field::new("description", annotations.description().unwrap_or_default())
 }
 
-#[doc(hidden)]
 pub fn runbook_field(annotations: &Annotations) -> Field {
     Field::new("runbook_url", annotations.runbook_url().unwrap_or_default())
 }

@@ -39,7 +39,6 @@ impl Outcome {
     }
 
     /// Like [`Self::inverted`], but also considers how far the check got.
-    #[doc(hidden)]
     #[must_use]
     pub fn inverted_for(self, kind: &Kind, trace: &CheckTrace) -> Self {
         self.invert_by(|reason| Evidence::of_check(reason, kind, trace))

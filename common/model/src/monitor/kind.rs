@@ -24,7 +24,6 @@ pub mod http;
 mod mail;
 mod min_validity;
 pub mod mqtt;
-#[doc(hidden)]
 pub mod multistep;
 pub mod oauth;
 pub mod options;
@@ -32,7 +31,6 @@ pub mod ping;
 mod proxy;
 mod redis;
 mod resolver;
-#[doc(hidden)]
 pub mod script;
 mod server;
 mod server_url;
@@ -54,14 +52,12 @@ pub use http::{HttpDraft, HttpSpec};
 pub use mail::{MailDraft, MailProtocol, MailSpec, MailTls};
 pub use min_validity::MinValidity;
 pub use mqtt::{MqttDraft, MqttSpec};
-#[doc(hidden)]
 pub use multistep::{MultistepDraft, MultistepSpec};
 pub use options::{Options, OptionsDraft};
 pub use ping::{PingDraft, PingSpec};
 pub use proxy::{CheckProxy, ProxyProtocol};
 pub use redis::{RedisDraft, RedisSpec};
 pub use resolver::CustomResolver;
-#[doc(hidden)]
 pub use script::{ScriptDraft, ScriptSpec};
 pub use server::{Names, ServerCheck};
 pub use server_url::{Scheme, ServerUrl};
@@ -293,7 +289,6 @@ impl Kind {
         clippy::wildcard_enum_match_arm,
         reason = "only HTTP requests use a proxy"
     )]
-    #[doc(hidden)]
     #[must_use]
     pub fn proxy(&self) -> Option<&CheckProxy> {
         let request = match self {

@@ -17,17 +17,14 @@ pub const PUBLIC_ONLY_REMEDY: &str = "an untrusted project can reach only public
     shared regions; use a public address, or select only the project's own regions";
 
 /// The sources of an allow list. Each replaces the next, so a hint must ask to add to the list.
-#[doc(hidden)]
 pub const ALLOW_LIST: &str = "--allow-net (VIGILMON_ALLOW_NET or `[addresses] allow`)";
 
 /// What to keep when an allow list takes the place of the server setting. It omits the networks
 /// that are allowed now, because viewers can read hints.
-#[doc(hidden)]
 pub const REPLACES_SETTING: &str = "the flag replaces \"Allow private networks\", so if that is on, \
     also add private,127.0.0.0/8,::1/128,100.64.0.0/10";
 
 /// Follows a hint to listen on another address, which ends the private access of a loopback-only `up`.
-#[doc(hidden)]
 pub const KEEP_LOCAL_ACCESS: &str = "if `vigilmon up` must reach local targets or channels, also \
     add private,127.0.0.0/8,::1/128,100.64.0.0/10 to --allow-net";
 
@@ -107,7 +104,6 @@ impl Denied {
     }
 
     /// Whether the server setting "Allow private networks" would allow the address.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_covered_by_setting(&self) -> bool {
         AddressPolicy::local().check(self.ip).is_ok()

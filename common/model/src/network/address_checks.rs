@@ -215,7 +215,6 @@ impl AddressChecks {
     }
 
     /// False shortly after a proof, which saves most route lookups on an agent whose IPv6 works.
-    #[doc(hidden)]
     #[must_use]
     pub fn needs_ipv6_proof(&self, now: Duration) -> bool {
         self.ipv6_connected_at

@@ -40,7 +40,6 @@ pub struct Validity {
 
 impl Validity {
     /// The cap on default thresholds, which a timely renewal does not reach.
-    #[doc(hidden)]
     #[must_use]
     pub fn longest_warning(self) -> Duration {
         self.not_after.since(self.not_before) / 4
@@ -59,7 +58,6 @@ pub struct Expiry {
 
 /// The revocation of a server certificate that a check accepted, which need not be the one that
 /// expires first.
-#[doc(hidden)]
 #[derive(Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Revocation {
     /// Declared first, so that the derived order sorts by time.
@@ -126,14 +124,12 @@ impl Expiry {
         }
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub const fn revocation(&self) -> Option<&Arc<Revocation>> {
         self.revocation.as_ref()
     }
 
     /// Adds a revocation, unless it has an earlier one. Use it whenever one value replaces another.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_revocation(mut self, other: Option<&Arc<Revocation>>) -> Self {
         self.revocation = self
@@ -146,7 +142,6 @@ impl Expiry {
     }
 
     /// The one that expires first, with the earliest revocation of both.
-    #[doc(hidden)]
     #[must_use]
     pub fn earliest(self, other: Self) -> Self {
         match other.validity.not_after < self.validity.not_after {
@@ -284,7 +279,6 @@ impl ExpiryWarnings {
         }
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn is_disabled(&self) -> bool {
         self.0.as_ref().is_some_and(Vec::is_empty)
@@ -300,7 +294,6 @@ impl ExpiryWarnings {
     }
 
     /// When the first threshold is reached. `None` if warnings are disabled.
-    #[doc(hidden)]
     #[must_use]
     pub fn first(&self, certificate: Validity) -> Option<Time> {
         Some(certificate.not_after - self.thresholds(certificate).max()?)

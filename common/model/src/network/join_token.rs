@@ -148,14 +148,12 @@ impl JoinToken {
 
     /// Sets whether agents verify an address's host against their system's CAs instead of trusting
     /// the token's CA. The token still contains that CA, because older agents require the field.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_system_ca(self, system_ca: bool) -> Self {
         Self { system_ca, ..self }
     }
 
     /// See [`Self::with_system_ca`].
-    #[doc(hidden)]
     #[must_use]
     pub const fn uses_system_ca(&self) -> bool {
         self.system_ca

@@ -10,10 +10,8 @@ use std::time::Duration;
 use serde_json::Value;
 
 pub use self::bootstrap::{BOOTSTRAP_URL, Bootstrap, has_known_service};
-#[doc(hidden)]
 pub use self::cache::RateLimit;
 pub use self::cache::{Cached, Current, Entries, RETRY_AFTER, Resource};
-#[doc(hidden)]
 pub use self::registration::AUTO_RENEWED;
 pub use self::registration::{FRESH_FOR, Registration};
 use crate::outcome::{Reason, ReasonCode};

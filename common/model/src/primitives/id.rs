@@ -80,7 +80,6 @@ ids! {
     WarningId;
     ChannelId;
     RouteId;
-    #[doc(hidden)]
     ObjectiveId;
     SilenceId;
     /// A public status page.

@@ -215,7 +215,6 @@ pub fn agent_id(token: TokenId, name: &str) -> AgentId {
 /// A copy of a store has the same epoch and counters, so the store's epoch alone would repeat the
 /// IDs that were issued after the copy. Unlike a random value, the time keeps the simulator
 /// deterministic.
-#[doc(hidden)]
 #[must_use]
 pub fn start_epoch(store: Epoch, started_at: Time) -> Epoch {
     let digest = Hash::of("start")
@@ -237,7 +236,6 @@ pub fn incident_id(epoch: Epoch, monitor: MonitorId, generation: u64) -> Inciden
 }
 
 /// Derives the ID that stands for an incoming alert in its incidents. `labels` must be sorted.
-#[doc(hidden)]
 #[must_use]
 pub fn incoming_alert_id<'a>(
     project: ProjectId,
@@ -312,7 +310,6 @@ pub enum RowSubject {
     /// A scheduled uptime report, identified by its period.
     Report(String),
     /// The start of an on-call shift, identified by its rotation and time.
-    #[doc(hidden)]
     Shift(String),
 }
 

@@ -65,7 +65,6 @@ impl Name {
 
     /// The text as a name, if code that derives names keeps it unchanged. Such code replaces `'`, `:`
     /// and `&`, so that the same source yields the same name in every release.
-    #[doc(hidden)]
     #[must_use]
     pub fn verbatim(text: &str) -> Option<Self> {
         let name = Self::parse(text).ok();

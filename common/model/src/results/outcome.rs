@@ -100,7 +100,6 @@ pub struct Reason {
 
 impl Reason {
     /// Whether the agent did not run the check, because of its address policy or its capabilities.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_decline(&self) -> bool {
         matches!(

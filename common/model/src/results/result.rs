@@ -62,7 +62,6 @@ pub struct Observation {
 }
 
 /// The result of one step of a multi-step check. The default is a skipped step.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct StepResult {
     /// Empty if the step has no name.
@@ -84,10 +83,8 @@ impl StepResult {
 }
 
 /// The maximum number of steps in a check. Every result stores a row for each.
-#[doc(hidden)]
 pub const STEPS_MAX: usize = 10;
 /// The maximum length of a step's name, in bytes.
-#[doc(hidden)]
 pub const STEP_NAME_MAX: usize = 64;
 
 /// Longest excerpt of a body that is kept, in bytes.
@@ -121,7 +118,6 @@ pub struct CheckResult {
 
 impl CheckResult {
     /// The hint of a passed HTTP check that may not have reached the application. It is not stored.
-    #[doc(hidden)]
     #[must_use]
     pub fn intermediary_hint(&self) -> Option<&str> {
         let seen = self.observation.as_deref()?;

@@ -7,7 +7,6 @@ use crate::monitor::CheckHash;
 use crate::outcome::Outcome;
 
 /// The shortest time without a conclusive result that counts as an absence of the agent.
-#[doc(hidden)]
 pub const ABSENCE_MIN: Duration = Duration::from_mins(10);
 
 /// An agent's latest state of one monitor, sent after Welcome and on request. Votes are restored

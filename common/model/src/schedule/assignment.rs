@@ -47,7 +47,6 @@ pub struct Assignment {
     pub place: Place,
     pub check: Arc<CheckSpec>,
     /// A hash of the project, by which an overloaded agent shares its capacity. Zero for `default`.
-    #[doc(hidden)]
     pub project: u32,
 }
 

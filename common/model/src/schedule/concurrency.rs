@@ -16,7 +16,6 @@ use std::time::Duration;
 use super::timers::RunRef;
 
 /// The default limit on concurrent scripts, each of which can be a browser.
-#[doc(hidden)]
 pub const SCRIPTS_DEFAULT: u32 = 16;
 
 /// Manual checks have no schedule that would spread them.

@@ -139,7 +139,6 @@ pub(super) enum Completion {
 
 impl Ticket {
     /// Records the outcome of the check, which determines the monitor's priority during an overload.
-    #[doc(hidden)]
     pub fn record(&mut self, outcome: &Outcome) {
         self.completion = match outcome {
             Outcome::Up | Outcome::Degraded(_) => Some(Completion::Passed),

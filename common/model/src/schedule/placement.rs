@@ -37,7 +37,6 @@ impl Placement {
     }
 
     /// Like [`Self::new`], without a copy of the monitor.
-    #[doc(hidden)]
     #[must_use]
     pub fn of(
         monitor: &Arc<CompactMonitor>,
@@ -58,7 +57,6 @@ impl Placement {
         self.monitor.cached()
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn monitor_id(&self) -> MonitorId {
         self.monitor.id

@@ -56,7 +56,6 @@ impl Scheduler {
         Self::with_script_limit(limits, SCRIPTS_DEFAULT)
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn with_script_limit(limits: Limits, scripts: u32) -> Self {
         let scripts = Limits {
@@ -94,7 +93,6 @@ impl Scheduler {
     }
 
     /// Like [`Input::Assign`].
-    #[doc(hidden)]
     pub fn assign_compact(
         &mut self,
         list: Vec<CompactAssignment>,
@@ -132,7 +130,6 @@ impl Scheduler {
         self.assigned.len()
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn is_assigned(&self, monitor: crate::id::MonitorId) -> bool {
         self.assigned.find(monitor).is_some()
@@ -155,13 +152,11 @@ impl Scheduler {
     }
 
     /// Records that a check was inconclusive because the agent's threads were saturated.
-    #[doc(hidden)]
     pub fn record_cpu_shortage(&mut self, now: Now) {
         self.cpu_shortage.record_delay(now.monotonic);
     }
 
     /// The fault to report while checks keep being late or inconclusive for lack of capacity.
-    #[doc(hidden)]
     #[must_use]
     pub fn overload(&self, now: Now) -> Option<Reason> {
         if self.cpu_shortage.is_active(now.monotonic) {

@@ -156,7 +156,6 @@ pub enum Effect {
 }
 
 /// Why the agent closes a stream that it will reopen.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum DisconnectReason {
     #[error(
@@ -217,7 +216,6 @@ impl AgentEnd {
 
     /// Leaves [`Change::upserts`] empty, because building all specifications together would take
     /// several times the agent's usual memory. Call [`Self::take_upserts`] for each [`Effect::Apply`].
-    #[doc(hidden)]
     #[must_use]
     pub fn with_compact_upserts(mut self) -> Self {
         self.assignment.compact_upserts = Some(Vec::new());
@@ -225,7 +223,6 @@ impl AgentEnd {
     }
 
     /// The new and changed monitors. See [`Self::with_compact_upserts`].
-    #[doc(hidden)]
     pub fn take_upserts(&mut self) -> Vec<CompactAssignment> {
         let upserts = self.assignment.compact_upserts.as_mut();
         upserts.map(std::mem::take).unwrap_or_default()
@@ -276,7 +273,6 @@ impl AgentEnd {
     }
 
     /// The reason for the latest [`Effect::Disconnect`], unless [`Effect::Stop`] follows it.
-    #[doc(hidden)]
     #[must_use]
     pub const fn disconnect_reason(&self) -> Option<DisconnectReason> {
         self.disconnect_reason

@@ -99,7 +99,6 @@ pub enum Effect {
     ClockOff(Option<i64>),
     /// Close the stream. This is the last effect.
     Close(Closed),
-    #[doc(hidden)]
     AddressReport(AddressReport),
 }
 

@@ -288,7 +288,6 @@ pub enum CloseReason {
 }
 
 /// A confirmed failure of one of a target's addresses, or of an address family.
-#[doc(hidden)]
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AddressReport {
     pub monitor: MonitorId,
@@ -329,7 +328,6 @@ pub enum AgentMessage {
     },
     /// Requests a snapshot after a revision or digest mismatch.
     AskSnapshot,
-    #[doc(hidden)]
     AddressReport(AddressReport),
 }
 

@@ -31,7 +31,6 @@ pub struct AnnotationsDraft {
 
 impl Annotations {
     /// Restores values that were validated when they were saved.
-    #[doc(hidden)]
     #[must_use]
     pub fn stored(description: Option<String>, runbook_url: Option<String>) -> Self {
         let fields = AnnotationsDraft {
@@ -111,7 +110,6 @@ fn check_runbook_url(text: &str, problems: &mut Problems) -> Option<String> {
 
 /// Validates a URL that is shown to others as a link. `example` is the remedy for text that is not a
 /// URL. An invalid value is added to `problems`.
-#[doc(hidden)]
 pub fn check_link(
     field: &str,
     text: &str,

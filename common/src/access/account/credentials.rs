@@ -25,7 +25,6 @@ impl Account {
 
     /// Whether only the identity provider or an operator's reset link can grant access. The identity of
     /// an unverified account may not belong to the owner of the address.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_sso_only(&self) -> bool {
         self.email_verified && self.password_hash.is_none()

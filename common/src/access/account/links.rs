@@ -210,7 +210,6 @@ impl Accounts {
     }
 
     /// The account of a valid link from [`Self::reset_account`].
-    #[doc(hidden)]
     #[must_use]
     pub fn operator_reset(&self, link: &Digest, now: Time) -> Option<&Account> {
         let link = self.links.get(link)?;
@@ -226,7 +225,6 @@ impl Accounts {
     ///
     /// # Errors
     /// The link is not a valid operator's link, or the identity belongs to another account.
-    #[doc(hidden)]
     pub fn reset_identity(
         &self,
         link: &Digest,

@@ -213,7 +213,6 @@ impl Project {
     ///
     /// # Errors
     /// Even that minimum is a growth that ends above the limit.
-    #[doc(hidden)]
     pub fn check_minimum(
         &self,
         resource: Resource,
@@ -257,7 +256,6 @@ impl Project {
     }
 
     /// Whether its emails are counted. Without a limit, `default` saves that commit for each email.
-    #[doc(hidden)]
     #[must_use]
     pub fn counts_emails(&self) -> bool {
         !self.id.is_default() || self.overrides.mails.is_some()
@@ -309,7 +307,6 @@ impl Project {
     ///
     /// # Errors
     /// They would use the last fifth of the daily limit.
-    #[doc(hidden)]
     pub fn reserve_bulk_emails(
         &self,
         count: EmailCount,

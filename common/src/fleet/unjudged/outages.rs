@@ -145,7 +145,6 @@ impl Outages {
     }
 
     /// Classifies any monitor. `incident` is its own open incident.
-    #[doc(hidden)]
     #[must_use]
     pub fn classify(
         &self,
@@ -194,7 +193,6 @@ impl Outages {
     }
 
     /// Whether the latest review found that this monitor's outage is ending.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_ending(&self, name: &str) -> bool {
         self.conditions
@@ -203,7 +201,6 @@ impl Outages {
     }
 
     /// Whether new outages may be reported now.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_group_due(&self, now: Time) -> bool {
         now >= self.next_group

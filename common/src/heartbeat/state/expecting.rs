@@ -41,7 +41,6 @@ impl ExpectedPing {
 }
 
 impl HeartbeatState {
-    #[doc(hidden)]
     #[must_use]
     pub const fn last_success(&self) -> Option<Time> {
         self.durable.last_success

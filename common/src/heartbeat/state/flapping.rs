@@ -19,13 +19,11 @@ const FAILURES_APART: Duration = Duration::from_mins(1);
 
 impl HeartbeatState {
     /// Sets whether the next inputs fall within a maintenance window, in which failures do not count.
-    #[doc(hidden)]
     pub const fn set_in_maintenance(&mut self, is_in_maintenance: bool) {
         self.is_in_maintenance = is_in_maintenance;
     }
 
     /// Whether an incident is open, and not only because of the hold.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_failing(&self) -> bool {
         self.incident().is_some_and(|it| !it.up_spans.is_up())

@@ -35,7 +35,6 @@ pub(super) enum Cause<'a> {
 
 impl HeartbeatState {
     /// Splits the open incident's outage at a clock jump. Returns whether there is one to store.
-    #[doc(hidden)]
     pub fn split_incident_at(&mut self, jump: ClockJump) -> bool {
         let open = self.durable.incidents.open.as_mut();
         open.map(|incident| incident.split_at(jump)).is_some()

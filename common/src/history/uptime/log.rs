@@ -108,7 +108,6 @@ impl UptimeLog {
     }
 
     /// Where the periods that the previous run left open end, if a jump follows.
-    #[doc(hidden)]
     #[must_use]
     pub fn recorded_until(&self, now: Time) -> Option<Time> {
         self.previous_reading(now).map(next_mark)
@@ -125,7 +124,6 @@ impl UptimeLog {
     }
 
     /// The jump between the stored reading of the clock and a start at `now`, if any.
-    #[doc(hidden)]
     #[must_use]
     pub fn jump_at_start(&self, now: Time) -> Option<ClockJump> {
         let last = self.previous_reading(now).filter(|it| is_jump(*it, now))?;
@@ -138,7 +136,6 @@ impl UptimeLog {
 
     /// The marks that split every unevaluated period at a jump. Store them, then pass them to
     /// [`Self::jumped`]. A period does not continue if `all` shows that it is over.
-    #[doc(hidden)]
     #[must_use]
     pub fn jump_marks(&self, all: &HashMap<MonitorId, Judged>, jump: ClockJump) -> Vec<Mark> {
         let mut marks = Vec::new();
@@ -167,7 +164,6 @@ impl UptimeLog {
     }
 
     /// Applies the stored result of [`Self::jump_marks`].
-    #[doc(hidden)]
     pub fn jumped(&mut self, marks: &[Mark], jump: ClockJump) {
         marks.iter().for_each(|mark| self.take(mark));
         self.last = self.last.map(|_| jump.to);
@@ -231,7 +227,6 @@ impl UptimeLog {
     }
 
     /// Like [`Self::marked`], but does not prune the histories of monitors.
-    #[doc(hidden)]
     pub fn advance(&mut self, marks: &[Mark], now: Time) {
         for mark in marks {
             self.take(mark);
@@ -243,7 +238,6 @@ impl UptimeLog {
 
     /// The current hour's `Running` mark, extended to include the current minute. It is the only
     /// result of [`Self::marks`] if `all` has not changed since the last call.
-    #[doc(hidden)]
     #[must_use]
     pub fn running_mark(&self, now: Time) -> Mark {
         let minute = minute(now);

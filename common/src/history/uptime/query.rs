@@ -61,7 +61,6 @@ impl<'a> UptimeAt<'a> {
     }
 
     /// The outages that [`Self::of`] counts in a span, oldest first. They add up to its downtime.
-    #[doc(hidden)]
     #[must_use]
     pub fn counted_outages(
         &self,

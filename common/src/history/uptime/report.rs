@@ -31,7 +31,6 @@ impl Month {
         Self::containing_in(time, &TimeZone::UTC)
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn containing_in(time: Time, zone: &TimeZone) -> Self {
         let time = Timestamp::from_millisecond(time.as_millis()).unwrap_or_default();
@@ -76,7 +75,6 @@ impl Month {
     }
 
     /// Like [`Self::span`], with the midnights of `zone`.
-    #[doc(hidden)]
     #[must_use]
     pub fn span_in(self, zone: &TimeZone) -> Span {
         let start = |month: Self| {

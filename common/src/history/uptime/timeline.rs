@@ -25,7 +25,6 @@ pub struct Timeline {
 
 impl Timeline {
     /// The incident of each outage in the window.
-    #[doc(hidden)]
     pub fn incidents(&self) -> impl Iterator<Item = IncidentId> {
         self.outages.iter().map(|(incident, _)| *incident)
     }

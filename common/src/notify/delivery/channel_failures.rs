@@ -39,7 +39,6 @@ pub(super) struct Hold {
 impl Delivery {
     /// Enables or disables the limit on pages about failing channels. It is disabled by default.
     /// Call this before adding the channel's entries.
-    #[doc(hidden)]
     pub fn set_is_read_by_people(&mut self, channel: ChannelId, is_read_by_people: bool) {
         if is_read_by_people {
             self.read_by_people.insert(channel);

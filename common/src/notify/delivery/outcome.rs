@@ -162,7 +162,6 @@ impl Failure {
         Self::new(FailureKind::Transient, text)
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn unreachable(text: impl Into<String>) -> Self {
         Self::new(FailureKind::Unreachable, text)

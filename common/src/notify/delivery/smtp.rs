@@ -75,7 +75,6 @@ impl Cause {
 }
 
 /// The password, and the Base64 forms that `AUTH PLAIN` and `AUTH LOGIN` send.
-#[doc(hidden)]
 #[must_use]
 pub fn login_secrets(user: &str, password: &str) -> SentSecrets {
     let mut secrets = SentSecrets::default();

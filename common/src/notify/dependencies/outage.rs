@@ -32,7 +32,6 @@ impl Outage {
     }
 
     /// Like [`Self::of`], for an ancestor whose own channel list can contain rotations.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_notify(
         incident: &Incident,

@@ -29,7 +29,6 @@ pub fn outage_recipients(
 }
 
 /// Like [`outage_recipients`], but includes the silenced channels.
-#[doc(hidden)]
 #[must_use]
 pub fn outage_channels(
     monitor: &Case<'_>,

@@ -116,7 +116,6 @@ impl Reply {
 
     /// The outcome for a webhook channel. Any 2xx response is a delivery, except at the endpoints in
     /// [`REJECTIONS`]. The response may contain anything, so errors do not quote it.
-    #[doc(hidden)]
     #[must_use]
     pub fn webhook_outcome(&self, url: &str) -> DeliveryOutcome {
         let rejection = || {

@@ -45,11 +45,9 @@ const ENTITY_MAX: usize = 512;
 const USER_MAX: usize = 100;
 
 /// The last day of Opsgenie's REST API, according to Atlassian.
-#[doc(hidden)]
 pub const OPSGENIE_END: &str = "2027-04-05";
 
 /// Whether a channel sends to Opsgenie's API.
-#[doc(hidden)]
 #[must_use]
 pub fn uses_opsgenie(kind: &ChannelKind) -> bool {
     let ChannelKind::Post { service, shown, .. } = kind else {

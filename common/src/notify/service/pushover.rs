@@ -60,7 +60,6 @@ const USER_KEY: &str = "user_key";
 const PRIORITY: &str = "priority";
 const EMERGENCY: &str = "2";
 /// Off by default, because some users press the app's button only to stop the sound.
-#[doc(hidden)]
 pub const ACKNOWLEDGE: &str = "acknowledge";
 const IN_APP: &str = "app";
 const MESSAGE_MAX: usize = 1024;

@@ -77,7 +77,6 @@ pub enum Level {
 }
 
 /// The limit that stops an automatic backup.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum BackupLimit {
     /// The file would exceed 1% of the file system. Nine files then stay below a tenth.
@@ -89,7 +88,6 @@ pub enum BackupLimit {
 impl MinFree {
     /// The limit that a backup of `written` bytes would exceed by growing by `piece` bytes. The
     /// default threshold applies if the check for low space is disabled.
-    #[doc(hidden)]
     #[must_use]
     pub fn backup_limit(
         self,
@@ -111,7 +109,6 @@ impl MinFree {
     }
 
     /// The default threshold for a file system of `total` bytes.
-    #[doc(hidden)]
     #[must_use]
     pub fn default_for(total: u64) -> Self {
         match total / 100 * u64::from(DEFAULT_PERCENT) > DEFAULT_BYTES_MAX {

@@ -52,7 +52,6 @@ pub struct Outage {
 }
 
 /// The progress of the recovery from an outage.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Recovery {
     /// When monitoring last resumed.
@@ -62,7 +61,6 @@ pub struct Recovery {
 }
 
 /// How far a coordinator has reported an outage. Coordinators exchange this, so that only one notifies.
-#[doc(hidden)]
 #[derive(
     Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd, serde::Deserialize, serde::Serialize,
 )]
@@ -94,7 +92,6 @@ impl Outage {
     }
 
     /// Like [`Self::open`], for a coordinator that cannot rule out that another one leads.
-    #[doc(hidden)]
     #[must_use]
     pub fn open_uncertain(
         self,
@@ -111,7 +108,6 @@ impl Outage {
     }
 
     /// Like [`Self::open`], for tasks that do not respond. Other tasks may still send alerts.
-    #[doc(hidden)]
     #[must_use]
     pub fn open_stalled(
         self,
@@ -131,7 +127,6 @@ impl Outage {
     }
 
     /// The outage whose incident is open, if it is among these.
-    #[doc(hidden)]
     pub fn find_open<'a>(incidents: impl IntoIterator<Item = &'a Incident>) -> Option<Self> {
         let mut open = incidents.into_iter().filter(|it| it.is_open());
         let incident = open.find(|it| system::key_of(it).is_some_and(|it| it == key()))?;
@@ -252,7 +247,6 @@ impl Report {
 
     /// Moves the end of the period after a relapse. Returns whether it has changed, in which case the
     /// results must be added again.
-    #[doc(hidden)]
     pub fn extend_to(&mut self, to: Time) -> bool {
         std::mem::replace(&mut self.to, to) != to
     }

@@ -8,7 +8,6 @@ use vigilmon_model::duration;
 const PERIOD_MIN: Duration = Duration::from_hours(24);
 
 /// How long a resolved incident counts as recent. Retention never deletes a recent incident.
-#[doc(hidden)]
 pub const INCIDENTS_RECENT: Duration = Duration::from_hours(30 * 24);
 
 /// How long each type of record is kept. `None`, the default, keeps it forever.

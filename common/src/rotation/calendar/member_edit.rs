@@ -21,7 +21,6 @@ impl Calendar<'_> {
     ///
     /// Turns are aligned with the local time of the next regular handoff, even if the edit also
     /// changes their length or zone. Overrides and `hours` only hide turns, so they are ignored.
-    #[doc(hidden)]
     #[must_use]
     pub fn start_after_member_edit(
         &self,

@@ -95,7 +95,6 @@ fn start_without_handoff(before: &Link<'_>, after: &Link<'_>, now: Time) -> Opti
 
 impl<'a> Calendar<'a> {
     /// Returns a warning if all turns of a member are outside the rotation's hours.
-    #[doc(hidden)]
     #[must_use]
     pub fn unused_members_warning(&self, rotation: ChannelId) -> Option<String> {
         let link = self.chain(rotation).into_iter().next()?;
@@ -122,7 +121,6 @@ impl<'a> Calendar<'a> {
     }
 
     /// Returns a warning if channels that were removed from the members still have overrides.
-    #[doc(hidden)]
     #[must_use]
     pub fn leftover_overrides_warning(
         &self,
@@ -152,7 +150,6 @@ impl<'a> Calendar<'a> {
 
     /// Returns a warning if members of `rotation` have gained channels that their overrides lack, in
     /// any rotation.
-    #[doc(hidden)]
     #[must_use]
     pub fn partial_overrides_warning(
         &self,
@@ -186,7 +183,6 @@ impl<'a> Calendar<'a> {
     }
 
     /// Returns a warning if an override also replaces `otherwise`.
-    #[doc(hidden)]
     #[must_use]
     pub fn outside_hours_warning(
         &self,

@@ -12,7 +12,6 @@ use crate::status_page::{self, Component, PageEntry, PublicStatus};
 
 impl Mailings {
     /// Applies an edit of the page. An outage stays with its component, not with a member that has moved.
-    #[doc(hidden)]
     pub fn regroup(&mut self, former: &[PageEntry], current: &[PageEntry]) {
         let [former, current] = [former, current].map(Component::all);
         let regrouping = Regrouping::new(&former, &current);
@@ -65,7 +64,6 @@ impl Tracker {
 
     /// The entries for the next review, given the statuses of the component's members. `without_flapping`
     /// applies [`EntryStatus::without_flapping`] to a member. `former` is the page as of the previous review.
-    #[doc(hidden)]
     pub fn observe(
         &mut self,
         component: &Component<'_>,

@@ -28,7 +28,6 @@ impl EntryStatus {
     /// Excludes the time in which only flapping kept the entry's latest incident open. Returns `None`
     /// while the checks pass, unless subscribers already know of the outage. Its resolution then waits
     /// for that of the incident, so that flapping causes no series of emails.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_flapping(self, incident: &Incident, is_announced: bool) -> Option<Self> {
         let since = match self.status {

@@ -27,7 +27,6 @@ impl Checker {
     ///
     /// # Errors
     /// The coordinator is stopping.
-    #[doc(hidden)]
     pub async fn seal_async(
         self: &Arc<Self>,
         input: Option<Kind>,
@@ -52,7 +51,6 @@ impl Checker {
     ///
     /// Masked secrets are taken from `stored` if it has the same type. An unchanged secret keeps
     /// its ciphertext, so that unchanged settings compare equal.
-    #[doc(hidden)]
     pub fn seal(
         &self,
         input: Option<&Kind>,

@@ -53,20 +53,16 @@ pub struct ConfigurationOf<M> {
     /// Heartbeats share one namespace with monitors.
     pub heartbeats: BTreeMap<Name, Arc<Heartbeat>>,
     pub channels: BTreeMap<ChannelId, Channel>,
-    #[doc(hidden)]
     pub reports: BTreeMap<ChannelId, ReportSettings>,
     /// The etag does not cover them, and a plan does not change them.
-    #[doc(hidden)]
     pub overrides: BTreeMap<ChannelId, Overrides>,
     /// The rotations that have this setting.
-    #[doc(hidden)]
     pub notify_shifts: BTreeSet<ChannelId>,
     pub routes: BTreeMap<RouteId, Route>,
     /// Silences and maintenance windows, including those that have ended. Oldest first.
     pub silences: Vec<Silence>,
     pub status_pages: BTreeMap<StatusPageId, StatusPage>,
     /// The website and footer of each status page, without its posts.
-    #[doc(hidden)]
     pub page_details: BTreeMap<StatusPageId, PageDetails>,
     /// The project's own regions.
     pub regions: BTreeMap<Region, RegionRecord>,
@@ -229,7 +225,6 @@ impl CompactConfiguration {
     }
 
     /// Like [`Self::gaps`], but omits the monitors and heartbeats with a lower severity.
-    #[doc(hidden)]
     #[must_use]
     pub fn gaps_at_least(&self, severity: Severity, routing: &Routing, now: Time) -> Gaps {
         let monitors = self.monitors.values().map(AsRef::as_ref);
@@ -244,14 +239,12 @@ impl CompactConfiguration {
         )
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub const fn calendar(&self) -> Calendar<'_> {
         Calendar::new(&self.channels, &self.overrides)
     }
 
     /// The warning about channels that were in the rotation `former`, and are now in none.
-    #[doc(hidden)]
     #[must_use]
     pub fn former_members_warning(&self, former: &Channel) -> Option<String> {
         // A plan can have thousands of channels, and `routing` copies all of them.
@@ -260,7 +253,6 @@ impl CompactConfiguration {
     }
 
     /// The warnings about reports after saving `channel`, whose report was `former`.
-    #[doc(hidden)]
     #[must_use]
     pub fn report_warnings(
         &self,
@@ -271,7 +263,6 @@ impl CompactConfiguration {
         save_warnings(channel, former, &self.channels, &self.reports, labels)
     }
 
-    #[doc(hidden)]
     pub fn watched(&self) -> impl Iterator<Item = Watched<'_>> {
         let monitors = self.monitors.values().map(|one| Watched::from(&**one));
         let heartbeats = self.heartbeats.values().map(|one| Watched::from(&**one));
@@ -297,13 +288,10 @@ pub struct DesiredConfiguration {
     pub regions: Vec<WantedRegion>,
     pub channels: Vec<WantedChannel>,
     /// The reports of `channels`, by name. The other channels keep theirs.
-    #[doc(hidden)]
     pub reports: BTreeMap<Name, ReportUpdate>,
     /// The settings of those `channels` that are rotations, by name. They replace the channel's `kind`.
-    #[doc(hidden)]
     pub rotations: BTreeMap<Name, RotationDraft>,
     /// The setting of the rotations that specify it. The others keep theirs.
-    #[doc(hidden)]
     pub notify_shifts: BTreeMap<Name, bool>,
     pub routes: Vec<RouteDraft>,
     /// Monitors. One without `depends_on` keeps its stored parents.
@@ -378,7 +366,6 @@ pub struct WantedChannel {
 }
 
 impl Directory {
-    #[doc(hidden)]
     #[must_use]
     pub fn compact_configuration(&self) -> CompactConfiguration {
         let monitors = self.compact_monitors();

@@ -50,13 +50,11 @@ pub trait Notifier: Send + Sync {
     async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>>;
 
     /// An incident's escalation steps that have not fired. `None` if the notifier does not respond.
-    #[doc(hidden)]
     async fn waiting_steps(&self, _incident: IncidentId) -> Option<Vec<OutboxEntry>> {
         None
     }
 
     /// Waits without a timeout until the notifier has processed its queued events, or has stopped.
-    #[doc(hidden)]
     async fn probe(&self) {}
 }
 

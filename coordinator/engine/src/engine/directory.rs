@@ -160,13 +160,11 @@ impl Directory {
         self.entries.project
     }
 
-    #[doc(hidden)]
     pub fn monitor_count(&self) -> usize {
         self.monitors.len()
     }
 
     /// The monitors in display order.
-    #[doc(hidden)]
     pub fn catalog(&self) -> Arc<Catalog> {
         let build = || Arc::new(Catalog::new(self.compact_monitors()));
         Arc::clone(self.catalog.get_or_init(build))
@@ -214,7 +212,6 @@ impl Directory {
     }
 
     /// Resolves a channel's fallback, which must exist and must not form a cycle.
-    #[doc(hidden)]
     pub fn find_fallback(
         &self,
         channel: ChannelId,
@@ -348,7 +345,6 @@ impl Directory {
     }
 
     /// The overrides, by rotation. They can include some that have ended.
-    #[doc(hidden)]
     #[must_use]
     pub const fn overrides(&self) -> &BTreeMap<ChannelId, Overrides> {
         &self.overrides
@@ -363,7 +359,6 @@ impl Directory {
         &self.shift_notices
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn notifies_shifts(&self, rotation: ChannelId) -> bool {
         self.shift_notices.contains_key(&rotation)
@@ -377,7 +372,6 @@ impl Directory {
     }
 
     /// The scheduled reports, by channel.
-    #[doc(hidden)]
     #[must_use]
     pub const fn reports(&self) -> &BTreeMap<ChannelId, ChannelReport> {
         &self.reports
@@ -424,20 +418,17 @@ impl Directory {
     }
 
     /// The regions in which the project's monitors can run: its own, then the shared ones.
-    #[doc(hidden)]
     pub fn usable_regions(&self) -> impl Iterator<Item = &RegionRecord> {
         self.regions.values().chain(self.shared_regions.values())
     }
 
     /// The IDs of [`Self::usable_regions`], sorted.
-    #[doc(hidden)]
     pub fn usable_region_ids(&self) -> Vec<Region> {
         let mut ids: Vec<Region> = self.usable_regions().map(|r| r.region.clone()).collect();
         ids.sort();
         ids
     }
 
-    #[doc(hidden)]
     pub fn shared_region_ids(&self) -> Vec<Region> {
         self.shared_regions.keys().cloned().collect()
     }
@@ -466,7 +457,6 @@ impl Directory {
     }
 
     /// Whether the region belongs to `default` and this other project can use it.
-    #[doc(hidden)]
     pub fn is_shared(&self, region: &Region) -> bool {
         self.shared_regions.contains_key(region)
     }
@@ -556,7 +546,6 @@ impl Directory {
     }
 
     /// The name of an agent of the project or of a shared region.
-    #[doc(hidden)]
     pub fn agent_name(&self, id: AgentId) -> Option<Name> {
         if let Some(own) = self.agents.get(&id) {
             return Some(own.record.name.clone());
@@ -567,7 +556,6 @@ impl Directory {
     }
 
     /// The numbers of connected and of disconnected agents in an own or shared region.
-    #[doc(hidden)]
     pub fn agent_counts(&self, region: &Region) -> (u32, u32) {
         self.in_region(region, |owner| {
             let agents = owner.agents.values();
@@ -586,7 +574,6 @@ impl Directory {
 
     /// The monitors of this project that an agent cannot check. An agent in a shared region also
     /// reports the monitors of other projects, which must not be shown here.
-    #[doc(hidden)]
     pub fn rejected_by<'a>(&self, agent: &'a AgentView) -> Vec<&'a Reject> {
         let all = agent.rejected.iter();
         all.filter(|reject| self.monitors.contains_key(&reject.monitor))
@@ -602,7 +589,6 @@ impl Directory {
     }
 
     /// The own and shared regions with a connected agent, or one that is only restarting.
-    #[doc(hidden)]
     pub fn regions_with_agents(&self, now: Time) -> BTreeSet<Region> {
         let active = self
             .agents
@@ -653,7 +639,6 @@ impl Directory {
         })
     }
 
-    #[doc(hidden)]
     pub fn agents_mut(&mut self) -> &mut BTreeMap<AgentId, AgentView> {
         &mut self.agents
     }
@@ -884,7 +869,6 @@ impl SharedDirectory {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    #[doc(hidden)]
     pub fn write(&self) -> RwLockWriteGuard<'_, Directory> {
         self.0.write().unwrap_or_else(PoisonError::into_inner)
     }

@@ -95,7 +95,6 @@ use super::projects::ProjectState;
 #[derive(Clone)]
 pub struct Handle {
     pub(crate) context: EngineContext,
-    #[doc(hidden)]
     pub project: Arc<ProjectState>,
     pub(crate) directory: SharedDirectory,
     pub(crate) owners: Arc<[mpsc::Sender<ShardMessage>]>,
@@ -103,7 +102,6 @@ pub struct Handle {
     pub(crate) incoming: super::incoming::Mailbox,
     pub(crate) fleet: mpsc::Sender<Command>,
     pub(crate) pending_checks: PendingChecks,
-    #[doc(hidden)]
     pub tasks: Supervisor,
 }
 
@@ -141,7 +139,6 @@ impl Handle {
     }
 
     /// The cached remarks of the monitors that have any. Take no other lock while reading them.
-    #[doc(hidden)]
     #[must_use]
     pub fn remarks(&self) -> &super::StatusCache<vigilmon_common::decide::Remarks> {
         &self.project.remarks
@@ -234,14 +231,12 @@ impl Handle {
     }
 
     /// The regions whose agents run in this process, sorted.
-    #[doc(hidden)]
     #[must_use]
     pub fn built_in_regions(&self) -> &[vigilmon_common::name::Region] {
         &self.context.built_in
     }
 
     /// The lasting problems with the agents of the project's monitors, ordered by monitor ID.
-    #[doc(hidden)]
     pub async fn agent_issues(
         &self,
     ) -> Result<Vec<(MonitorId, vigilmon_common::decide::AgentIssue)>, CommandError> {
@@ -355,7 +350,6 @@ impl Handle {
     }
 
     /// Excludes a resolved incident from uptime, or removes its exclusion.
-    #[doc(hidden)]
     pub async fn set_excluded(
         &self,
         by: Actor,
@@ -369,7 +363,6 @@ impl Handle {
     }
 
     /// Whether an incident is excluded from uptime.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_excluded(&self, incident: &Incident) -> bool {
         self.project.maintenance.read().is_excluded(incident)
@@ -394,7 +387,6 @@ impl Handle {
     }
 
     /// The monitors and heartbeats that are down without an incident, because it was resolved with `--force`.
-    #[doc(hidden)]
     #[must_use]
     pub fn resolved_while_down(&self) -> HashSet<MonitorId> {
         let mut down = HashSet::new();
@@ -488,13 +480,11 @@ impl Handle {
 
 fleet_commands! {
     /// Saves a new monitor that may be paused from the start.
-    #[doc(hidden)]
     pub fn add_monitor(by: Actor, draft: MonitorDraft, paused: bool) -> Arc<Monitor>
         = create_monitor(&by, draft, paused);
 
     /// Edits a monitor and pauses or resumes it in one commit. Without an edit, the stored settings
     /// are not validated again, so that a monitor can always be paused.
-    #[doc(hidden)]
     pub fn change_monitor(
         by: Actor, reference: &str, etag: Option<u64>,
         edit: Option<impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send + 'static>,
@@ -510,7 +500,6 @@ fleet_commands! {
         = remove_monitor(&by, &reference, etag, &[]), cloning reference;
 
     /// Like [`Self::remove_monitor`]. It counts as pruned by its labels with one of the `keys`.
-    #[doc(hidden)]
     pub fn prune_monitor(by: Actor, reference: &str, etag: Option<u64>, keys: Vec<String>) -> ()
         = remove_monitor(&by, &reference, etag, &keys), cloning reference;
 }

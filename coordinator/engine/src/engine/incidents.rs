@@ -128,7 +128,6 @@ impl SharedIncidents {
             .collect()
     }
 
-    #[doc(hidden)]
     pub fn put(&self, incident: Incident) {
         let (place, incident) = (IncidentPlace::of(&incident), Arc::new(incident));
         let mut tables = self.write();

@@ -222,7 +222,6 @@ impl Channels for Handle {
 
 impl Handle {
     /// The time and channels of an incident's next escalation step, if they are known.
-    #[doc(hidden)]
     pub async fn next_escalation(&self, incident: &Incident) -> Option<(Time, Vec<ChannelId>)> {
         if incident.status != IncidentStatus::Open {
             return None;

@@ -88,7 +88,6 @@ impl Handle {
     ///
     /// # Errors
     /// The channel does not exist, has no report or was modified meanwhile.
-    #[doc(hidden)]
     pub async fn test_report(&self, by: Actor, reference: &str) -> Result<String, CommandError> {
         let basis = {
             let directory = self.directory.read();

@@ -61,7 +61,6 @@ fn published_monitors(directory: &Directory) -> HashSet<MonitorId> {
 
 impl Handle {
     /// The response times of each entry. All are empty unless the page shows them.
-    #[doc(hidden)]
     #[must_use]
     pub fn response_times(&self, page: &StatusPage) -> Vec<ResponseTimes> {
         if !self.directory.read().page_details(page.id).response_times {

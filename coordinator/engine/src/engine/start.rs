@@ -119,7 +119,6 @@ pub fn start_from(
 }
 
 /// Like [`Handle::outage_routing`] of `default`, for a coordinator without a running engine.
-#[doc(hidden)]
 pub fn stored_routing(loaded: &Loaded, public_url: &str, clock: &SharedClock) -> Arc<Routing> {
     let state = State {
         channels: loaded.state.channels.clone(),

@@ -79,7 +79,6 @@ impl<B> Default for StatusCache<B> {
 
 impl MonitorStatuses {
     /// The number of monitors with a status. It takes no lock, so it can be called during a read.
-    #[doc(hidden)]
     pub fn count(&self, status: Status) -> usize {
         self.counts[status as usize].load(Ordering::Relaxed)
     }
@@ -93,7 +92,6 @@ impl MonitorReadings {
 
 impl HeartbeatStatuses {
     /// Like [`MonitorStatuses::count`].
-    #[doc(hidden)]
     pub fn count(&self, status: HeartbeatStatus) -> usize {
         self.counts[status as usize].load(Ordering::Relaxed)
     }

@@ -139,7 +139,6 @@ pub struct StreamPermit {
 
 impl Handle {
     /// Counts an on-demand check, a channel test or a resend.
-    #[doc(hidden)]
     pub fn admit_on_demand(&self) -> Result<(), Throttled> {
         self.admit_request(&self.project.throttle.on_demand)
             .map_err(Throttled::OnDemand)
@@ -165,7 +164,6 @@ impl Handle {
         admitted.map_err(|exceeded| exceeded.retry_after_seconds)
     }
 
-    #[doc(hidden)]
     pub fn open_stream(&self) -> Result<StreamPermit, Throttled> {
         // A trusted project also takes a free permit, so that its streams count if it loses trust.
         let permit = Arc::clone(&self.project.throttle.streams).try_acquire_owned();

@@ -81,7 +81,6 @@ impl Senders {
     }
 
     /// Without templates, the notifications of a webhook that has one fail and stay queued.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_templates(self, renders_templates: bool) -> Self {
         Self {

@@ -33,7 +33,6 @@ impl Senders {
     }
 
     /// Like [`Self::send_unstored`], but an attempt that is due waits until `is_current` is true.
-    #[doc(hidden)]
     pub async fn send_unstored_while(
         &self,
         is_current: &watch::Receiver<bool>,

@@ -63,7 +63,6 @@ pub trait Channels: Send + Sync {
     }
 
     /// The daily email limit of the channel's project, if it has one.
-    #[doc(hidden)]
     fn email_limit(&self, _channel: &Channel) -> Option<u32> {
         None
     }
@@ -75,14 +74,12 @@ pub trait Channels: Send + Sync {
     }
 
     /// Like [`Self::reserve_emails`], without the share that is reserved for alerts.
-    #[doc(hidden)]
     async fn reserve_report_emails(&self, channel: &Channel, emails: u32) -> Result<Time, Failure> {
         self.reserve_emails(channel, emails).await
     }
 
     /// Whether the channel's report has `only`. Its recipients must learn nothing about the rest of
     /// the project.
-    #[doc(hidden)]
     fn is_report_only(&self, _channel: &Channel) -> bool {
         false
     }
@@ -104,12 +101,10 @@ pub trait Channels: Send + Sync {
     async fn undelivered(&self, _entry: &OutboxEntry) {}
 
     /// A fallback copy is about to be sent, or was sent before a restart. May be called repeatedly.
-    #[doc(hidden)]
     async fn copy_attempted(&self, _entry: &OutboxEntry) {}
 
     /// The settings of a channel or of the senders may have changed, so undelivered notifications
     /// may now be accepted.
-    #[doc(hidden)]
     async fn reconfigured(&self, _id: ChannelId) {}
 
     /// Reports that an escalation step is due. The incident's owner evaluates it, stores the
@@ -157,12 +152,10 @@ impl Shared {
 }
 
 /// Replaces the senders of a running worker. Attempts in progress keep the previous ones.
-#[doc(hidden)]
 #[derive(Clone)]
 pub struct SendersSlot(Arc<Shared>);
 
 impl SendersSlot {
-    #[doc(hidden)]
     #[must_use]
     pub fn current(&self) -> Arc<Senders> {
         self.0.senders.load_full()
@@ -206,7 +199,6 @@ impl Worker {
         }
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn senders_slot(&self) -> SendersSlot {
         SendersSlot(Arc::clone(&self.shared))
@@ -214,7 +206,6 @@ impl Worker {
 
     /// Restricts sending to while this lease is held. Afterward, another coordinator sends the same
     /// entries.
-    #[doc(hidden)]
     pub fn with_lease(self, lease: Option<Arc<Lease>>) -> Self {
         Self { lease, ..self }
     }

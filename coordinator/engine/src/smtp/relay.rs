@@ -36,7 +36,6 @@ pub enum Encryption {
 }
 
 impl Encryption {
-    #[doc(hidden)]
     #[must_use]
     pub const fn default_port(self) -> u16 {
         match self {
@@ -48,7 +47,6 @@ impl Encryption {
 }
 
 /// The parts of an SMTP URL, except the password.
-#[doc(hidden)]
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Server {
     pub host: String,
@@ -167,7 +165,6 @@ impl Smtp {
     }
 
     /// The sender of all emails, in its wire form.
-    #[doc(hidden)]
     pub fn sender(&self) -> Mailbox {
         Mailbox::new(self.from.name.clone(), wire_form(&self.from.email))
     }
@@ -177,7 +174,6 @@ impl Smtp {
     }
 
     /// The server and sender, without the password.
-    #[doc(hidden)]
     pub fn summary(&self) -> String {
         format!(
             "{}:{} as {}",
@@ -185,7 +181,6 @@ impl Smtp {
         )
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn server(&self) -> Server {
         Server {

@@ -326,7 +326,6 @@ impl Session<'_> {
     ///
     /// # Errors
     /// The transaction failed as a whole, without a result per recipient.
-    #[doc(hidden)]
     pub async fn send(
         &mut self,
         from: &Address,
@@ -429,7 +428,6 @@ impl Session<'_> {
     }
 
     /// Passes the connection to a waiting email, or closes it.
-    #[doc(hidden)]
     pub async fn release(mut self) {
         if self.is_broken {
             return;

@@ -17,7 +17,6 @@ use crate::{StoreError, Stores};
 impl Stores {
     /// Up to `limit` of a project's archived incidents that opened in `period` and have one of these
     /// IDs, newest first.
-    #[doc(hidden)]
     pub async fn archived_incidents(
         &self,
         project: ProjectId,

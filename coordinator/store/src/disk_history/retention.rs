@@ -20,7 +20,6 @@ const BATCH_MAX: usize = 1000;
 
 impl DiskHistory {
     /// Deletes the records that are older than their retention period.
-    #[doc(hidden)]
     pub async fn expire(&self, retention: Retention, now: Time) -> Result<(), StoreError> {
         let incidents = retention.incidents.map(|it| it.max(INCIDENTS_RECENT));
         // The number is the length of a key after its timestamp.
@@ -40,7 +39,6 @@ impl DiskHistory {
     }
 
     /// Deletes what the event stream remembers about the projects that are not listed.
-    #[doc(hidden)]
     pub async fn forget_other_projects(&self, projects: Vec<ProjectId>) -> Result<(), StoreError> {
         self.run(move |tables| events::forget_other_projects(tables, &projects))
             .await
@@ -50,7 +48,6 @@ impl DiskHistory {
     ///
     /// A restart forgets when assignments began, so it leaves their spans open and later records the
     /// end in a new span. An open span therefore expires with the next span of its monitor and agent.
-    #[doc(hidden)]
     pub async fn drop_spans_before(&self, time: Time) -> Result<(), StoreError> {
         let (mut monitor, mut open) = (None, Vec::new());
         let mut page = self.page(Table::Spans, Vec::new()).await?;

@@ -33,7 +33,6 @@ pub(super) fn moment(clock: &SharedClock) -> Moment {
 }
 
 impl Lease {
-    #[doc(hidden)]
     pub fn new(term: i64, epoch: Option<Epoch>, sent: Moment, clock: SharedClock) -> Self {
         Self {
             term,
@@ -55,7 +54,6 @@ impl Lease {
 
     /// Runs a task only while the lease holds, if there is one. The lease is checked before each step,
     /// because the process may have been suspended since the previous one.
-    #[doc(hidden)]
     pub fn fence<F: Future>(lease: Option<Arc<Self>>, task: F) -> impl Future<Output = F::Output> {
         let mut task = Box::pin(task);
         poll_fn(move |context| match &lease {
@@ -75,7 +73,6 @@ impl Lease {
     }
 
     /// The database's first error since the last renewal, which explains a lost lease.
-    #[doc(hidden)]
     #[must_use]
     pub fn first_error(&self) -> Option<String> {
         self.error().clone()

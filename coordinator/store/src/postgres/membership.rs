@@ -169,7 +169,6 @@ impl Membership {
     }
 
     /// Like [`Session::members`], in any role.
-    #[doc(hidden)]
     pub async fn members(&self) -> Result<Vec<Listed>, DatabaseError> {
         Ok(self.query(MEMBERS, &[]).await?.iter().map(listed).collect())
     }
@@ -324,7 +323,6 @@ impl Membership {
 
     /// Ends a term like [`Self::release`], but reserves the lease for `successor` until it would expire.
     /// The successor still has to [take](Self::take) it, which starts a new term.
-    #[doc(hidden)]
     pub async fn hand_over(
         &self,
         lease: &Lease,

@@ -23,7 +23,6 @@ impl Records {
 
 impl Membership {
     /// The entire state.
-    #[doc(hidden)]
     pub async fn all_records(&self) -> Result<Records, DatabaseError> {
         let mut connection = self.connection.lock().await;
         let rows = connection
@@ -33,7 +32,6 @@ impl Membership {
     }
 
     /// The server settings, and what determines the channels of a system incident.
-    #[doc(hidden)]
     pub async fn routing_records(&self) -> Result<Records, DatabaseError> {
         let sql = "SELECT k, v FROM unnest($1, $2) AS r (first, last), LATERAL
                    (SELECT k, v FROM vigilmon.state WHERE k >= first AND k < last ORDER BY k) AS found";

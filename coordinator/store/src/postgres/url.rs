@@ -224,7 +224,6 @@ impl DatabaseUrl {
     }
 
     /// Records the file that contains this URL, from which rotated credentials are read.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_file(mut self, file: Option<PathBuf>) -> Self {
         self.source.file = file;

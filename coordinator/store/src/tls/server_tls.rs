@@ -118,7 +118,6 @@ impl Certificate {
 
     /// The [warning period](Expiry::warning_period) of the certificate, or of its issuer if that expires
     /// first. Clients may ignore the rest of the chain.
-    #[doc(hidden)]
     pub fn warning_period(&self) -> Option<Validity> {
         let expiries = self
             .0

@@ -54,7 +54,6 @@ static KEYS: SpecTable = SpecTable {
 };
 
 /// The keys of one step of a multi-step check.
-#[doc(hidden)]
 #[rustfmt::skip] // one key per row
 pub static HTTP_STEP: Table<v1::HttpStep> = Table {
     what: "a step",

@@ -60,7 +60,6 @@ impl SentSecrets {
     }
 
     /// Adds the secrets of another request.
-    #[doc(hidden)]
     pub fn add_request(&mut self, spec: &HttpSpec) {
         self.add_query(&spec.url);
         if let Some(bearer) = &spec.bearer {
@@ -94,7 +93,6 @@ impl SentSecrets {
     }
 
     /// Adds the query values of a redirect whose name suggests a credential.
-    #[doc(hidden)]
     pub fn add_redirect(&mut self, url: &Url) {
         let pairs = url.query().unwrap_or_default().split('&');
         let pairs = pairs.filter_map(|pair| pair.split_once('='));
@@ -107,7 +105,6 @@ impl SentSecrets {
     }
 
     /// Adds the value of a cookie or a redirect's parameter, up to a limit for the whole check.
-    #[doc(hidden)]
     pub fn add_received(&mut self, name: &str, value: &str) {
         let known = self.needles.len();
         if !self.has_overflowed() {
@@ -126,7 +123,6 @@ impl SentSecrets {
     }
 
     /// The total size of the secrets that came from responses, with which the cost of masking grows.
-    #[doc(hidden)]
     #[must_use]
     pub const fn received_bytes(&self) -> usize {
         self.received_bytes
@@ -166,7 +162,6 @@ impl SentSecrets {
 
     /// Masks the secrets that parsing `html` could alter beyond recognition. Mask the extracted text too:
     /// other secrets are left in place here, because one may equal the name of a tag.
-    #[doc(hidden)]
     #[must_use]
     pub fn mask_in_markup(&self, html: &str) -> String {
         let is_alterable = |it: &&Needle| {

@@ -15,7 +15,6 @@ const LABEL_KEY_MAX: usize = 63;
 /// In characters.
 const LABEL_VALUE_MAX: usize = 200;
 
-#[doc(hidden)]
 pub fn name(input: Option<&String>, what: &str, problems: &mut Problems) -> Option<Name> {
     let Some(name) = input else {
         problems.add("name", format!("{what} needs a name"), "");
@@ -32,7 +31,6 @@ pub fn name(input: Option<&String>, what: &str, problems: &mut Problems) -> Opti
 }
 
 /// `critical`, `warning` or `info`.
-#[doc(hidden)]
 pub fn severity(input: Option<&String>, problems: &mut Problems) -> Severity {
     let Some(text) = input else {
         return Severity::default();
@@ -45,7 +43,6 @@ pub fn severity(input: Option<&String>, problems: &mut Problems) -> Severity {
 }
 
 /// Validates labels and normalizes their values, so that identical-looking values compare equal.
-#[doc(hidden)]
 pub fn labels(
     input: Option<&BTreeMap<String, String>>,
     problems: &mut Problems,
@@ -72,7 +69,6 @@ pub fn labels(
 }
 
 /// Validates only the size of the labels that a route or silence requires. Nothing larger can match.
-#[doc(hidden)]
 pub fn check_label_selector(labels: &BTreeMap<String, String>, problems: &mut Problems) {
     check_label_count(labels, problems);
     for (key, value) in labels.iter().take(LABELS_MAX) {
@@ -116,7 +112,6 @@ pub fn normalized_labels(labels: BTreeMap<String, String>) -> BTreeMap<String, S
 }
 
 /// Resolves channel names or IDs, and removes duplicates.
-#[doc(hidden)]
 pub fn notify(
     input: Option<&Vec<String>>,
     known: &Known<'_>,

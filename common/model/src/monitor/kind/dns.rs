@@ -57,7 +57,6 @@ pub struct DnsSpec {
     pub server: Option<ConnectTo>,
     /// The name server, if it is specified by its hostname. Without either, the check queries the
     /// agent's first system resolver.
-    #[doc(hidden)]
     pub named_server: Option<HostPort>,
     pub transport: Transport,
     /// Records that must be among the answers.
@@ -89,7 +88,6 @@ impl DnsSpec {
     }
 
     /// The server in its input syntax, without the default port. `None` for the system resolver.
-    #[doc(hidden)]
     #[must_use]
     pub fn server_text(&self) -> Option<String> {
         match &self.named_server {
@@ -100,7 +98,6 @@ impl DnsSpec {
     }
 
     /// Whether the check queries the agent's system resolver.
-    #[doc(hidden)]
     #[must_use]
     pub const fn uses_system_resolver(&self) -> bool {
         self.server.is_none() && self.named_server.is_none()

@@ -27,7 +27,6 @@ mod template;
 
 pub use capture::Capture;
 pub use draft::{MultistepDraft, StepDraft};
-#[doc(hidden)]
 pub use outline::Outline;
 pub use render::RenderError;
 pub use template::{Variables, placeholders};

@@ -108,7 +108,6 @@ impl<T: Resource> Cached<T> {
 
     /// For a check that made no request: when its result was cached, and when the next request is
     /// due. `None` before the first request has finished.
-    #[doc(hidden)]
     #[must_use]
     pub fn note(&self, now: Time) -> Option<String> {
         let (at, next) = match (&self.failure, &self.response) {

@@ -49,7 +49,6 @@ const IGNORABLE: CodePointSetDataBorrowed<'static> =
 
 /// The role of a character in a name.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-#[doc(hidden)]
 pub enum Class {
     /// A letter or digit.
     Letter,
@@ -66,7 +65,6 @@ pub enum Class {
 }
 
 impl Class {
-    #[doc(hidden)]
     pub fn of(c: char) -> Self {
         match c {
             ' ' | '.' | '_' | '-' | '\'' | ':' | '&' => return Self::Separator,

@@ -67,7 +67,6 @@ impl Checkpoints {
     }
 
     /// Like [`Checkpoints::next`], with the monitors in either form.
-    #[doc(hidden)]
     pub fn next_as<M: From<CompactAssignment>>(
         &mut self,
         agent: &AgentEnd,
@@ -116,7 +115,6 @@ impl Checkpoints {
     }
 
     /// Like [`Checkpoints::at_shutdown`], with the monitors in either form.
-    #[doc(hidden)]
     #[must_use]
     pub fn at_shutdown_as<M: From<CompactAssignment>>(
         agent: &AgentEnd,

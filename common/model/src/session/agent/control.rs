@@ -170,14 +170,12 @@ impl AgentEnd {
     }
 
     /// Whether the current coordinator understands [`AgentMessage::AddressReport`].
-    #[doc(hidden)]
     #[must_use]
     pub const fn can_report_addresses(&self) -> bool {
         matches!(&self.link, Link::Up(up) if up.protocol >= ADDRESS_REPORTS_SINCE)
     }
 
     /// How many more rejected monitors an acknowledgment can list.
-    #[doc(hidden)]
     #[must_use]
     pub fn room_for_rejects(&self) -> usize {
         self.assignment.room_for_rejects()

@@ -81,7 +81,6 @@ impl AgentEnd {
     }
 
     /// Takes the place of [`Saved::assignment`] in the [`super::Input::Restored`] that follows.
-    #[doc(hidden)]
     pub fn restore_assignment(&mut self, saved: SavedAssignment<CompactAssignment>) {
         self.fallback = Some(saved);
     }

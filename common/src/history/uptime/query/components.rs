@@ -30,7 +30,6 @@ pub struct CombinedPeriod {
 
 impl UptimeAt<'_> {
     /// Like [`Self::daily`], for members with their creation times and evaluation states.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_component(
         &self,

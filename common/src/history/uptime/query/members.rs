@@ -13,14 +13,12 @@ use crate::uptime::{Judged, Span, Spans, Uptime};
 pub struct MemberHistory(MonitorView);
 
 impl UptimeAt<'_> {
-    #[doc(hidden)]
     #[must_use]
     pub fn history(&self, id: MonitorId, created: Time, evaluation: Judged) -> MemberHistory {
         MemberHistory(self.monitor_view(id, created, evaluation))
     }
 
     /// When the engine ran.
-    #[doc(hidden)]
     #[must_use]
     pub fn running_time(&self) -> &Spans {
         &self.ran

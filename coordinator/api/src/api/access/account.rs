@@ -53,7 +53,6 @@ struct Limits {
 
 /// A valid account session. Its account need not belong to any project.
 pub struct SignedIn {
-    #[doc(hidden)]
     pub account: Arc<Account>,
     secret: String,
 }

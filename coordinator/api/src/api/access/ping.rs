@@ -45,7 +45,6 @@ impl PingAccess {
     }
 
     /// Whether the current token of a heartbeat in the project of `ping_key` is a UUID.
-    #[doc(hidden)]
     pub fn has_uuid_token(&self, ping_key: &str, id: MonitorId, key: &SecretKey) -> bool {
         let digest = token::digest(ping_key);
         let engine = self.engine().in_owner_of(&Key::Secret(digest));

@@ -10,7 +10,6 @@ use vigilmon_store::undo::{ObjectKind, Removed, Restoration};
 use super::Save;
 
 /// Pass the same value to planning and to applying.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct PlanExtras {
     /// The setting of each desired status page, by index. A page without one keeps the stored value.

@@ -64,10 +64,8 @@ pub struct PlanOf<M> {
     pub regions: Vec<Save<RegionRecord>>,
     pub channels: Vec<Save<Channel>>,
     /// The reports that change. Their channels are in `channels`.
-    #[doc(hidden)]
     pub reports: BTreeMap<ChannelId, ReportUpdate>,
     /// The new setting of each channel in which it changes. These are also in `channels`.
-    #[doc(hidden)]
     pub notify_shifts: BTreeMap<ChannelId, bool>,
     pub routes: Vec<Save<Route>>,
     pub monitors: Vec<Save<Arc<M>>>,
@@ -78,7 +76,6 @@ pub struct PlanOf<M> {
     pub gone_heartbeats: Vec<Arc<Heartbeat>>,
     pub status_pages: Vec<Save<StatusPage>>,
     /// Those of `status_pages` whose details change. Applying the plan adds the posts.
-    #[doc(hidden)]
     pub page_details: BTreeMap<StatusPageId, Save<PageDetails>>,
     /// Silences and maintenance windows to save.
     pub silences: Vec<Save<Silence>>,

@@ -9,7 +9,6 @@ use super::{AgentView, Directory};
 
 impl Directory {
     /// The load of each of the project's own regions that has agents.
-    #[doc(hidden)]
     pub fn loads(&self) -> BTreeMap<&Region, Load> {
         let mut loads: BTreeMap<&Region, Load> = BTreeMap::new();
         for agent in self.agents.values().filter(|agent| has_share(agent)) {
@@ -20,7 +19,6 @@ impl Directory {
     }
 
     /// A warning if an own or shared region is over capacity with `growth` more active monitors.
-    #[doc(hidden)]
     pub fn capacity_warning(&self, region: &Region, growth: isize) -> Option<String> {
         let is_shared = self.is_shared(region);
         // Otherwise, repeated dry runs would reveal how many monitors the other projects have.

@@ -7,7 +7,6 @@ use super::Directory;
 
 impl Directory {
     /// The own and shared regions, split by whether they are pending.
-    #[doc(hidden)]
     pub fn default_regions(&self) -> DefaultRegions {
         let mut defaults = DefaultRegions::default();
         for record in self.usable_regions() {

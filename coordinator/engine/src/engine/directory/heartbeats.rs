@@ -124,14 +124,12 @@ impl Directory {
     }
 
     /// The heartbeats whose names sort after `name`, by name.
-    #[doc(hidden)]
     pub fn heartbeats_after(&self, name: &str) -> impl Iterator<Item = &Arc<Heartbeat>> + use<'_> {
         let range = (Bound::Excluded(name), Bound::Unbounded);
         let names = self.heartbeats.names.range::<str, _>(range);
         names.filter_map(|(_, id)| self.heartbeats.all.get(id))
     }
 
-    #[doc(hidden)]
     pub fn heartbeat_count(&self) -> usize {
         self.heartbeats.all.len()
     }
@@ -205,7 +203,6 @@ impl Directory {
     }
 
     /// Validates a draft against the existing channels, dependencies and slugs.
-    #[doc(hidden)]
     pub fn check_heartbeat(
         &self,
         draft: &HeartbeatDraft,
@@ -238,7 +235,6 @@ impl Directory {
         (*other != name).then(|| slug_taken(name.as_str(), other.as_str()))
     }
 
-    #[doc(hidden)]
     pub fn put_heartbeat(&mut self, heartbeat: Arc<Heartbeat>) {
         // A token that stays must be found at all times, so new keys are added first.
         for token in &heartbeat.tokens {

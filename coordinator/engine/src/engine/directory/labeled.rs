@@ -33,7 +33,6 @@ pub(super) struct LabelCache {
 
 impl Directory {
     /// The first labels in use, sorted, as `key=value`.
-    #[doc(hidden)]
     pub fn suggested_labels(&self) -> &[String] {
         self.labeled.suggestions.get_or_init(|| {
             let monitors = self.monitors.values().flat_map(|it| it.spec.labels.iter());
@@ -50,7 +49,6 @@ impl Directory {
     }
 
     /// The monitors and heartbeats that have all of `labels`.
-    #[doc(hidden)]
     pub fn labeled(&self, labels: &HashMap<String, String>) -> Arc<Labeled> {
         let mut cache = self
             .labeled

@@ -14,7 +14,6 @@ use super::{Directory, by_reference};
 
 impl Directory {
     /// A monitor by ID or name.
-    #[doc(hidden)]
     pub fn compact_monitor(&self, reference: &str) -> Option<&Arc<CompactMonitor>> {
         by_reference(
             reference,
@@ -23,24 +22,20 @@ impl Directory {
         )
     }
 
-    #[doc(hidden)]
     pub fn compact_by_id(&self, id: MonitorId) -> Option<&Arc<CompactMonitor>> {
         self.monitors.get(&id)
     }
 
-    #[doc(hidden)]
     pub fn compact_named(&self, name: &Name) -> Option<&Arc<CompactMonitor>> {
         self.names.get(name)
     }
 
     /// All monitors, sorted by name.
-    #[doc(hidden)]
     pub fn compact_monitors(&self) -> impl Iterator<Item = &Arc<CompactMonitor>> + Clone {
         self.names.values()
     }
 
     /// The monitors whose names sort after `name`, by name.
-    #[doc(hidden)]
     pub fn monitors_after(
         &self,
         name: &str,

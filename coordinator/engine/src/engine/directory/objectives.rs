@@ -9,7 +9,6 @@ use super::{Directory, by_reference};
 
 impl Directory {
     /// An objective by ID or name.
-    #[doc(hidden)]
     #[must_use]
     pub fn objective(&self, reference: &str) -> Option<&Objective> {
         by_reference(
@@ -19,7 +18,6 @@ impl Directory {
         )
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub const fn objectives(&self) -> &BTreeMap<ObjectiveId, Objective> {
         &self.objectives

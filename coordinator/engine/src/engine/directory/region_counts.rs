@@ -43,7 +43,6 @@ impl RegionCounts {
 
 impl Directory {
     /// The own and shared regions that at least one monitor uses.
-    #[doc(hidden)]
     pub const fn region_counts(&self) -> &BTreeMap<Region, RegionCount> {
         &self.region_counts.0
     }

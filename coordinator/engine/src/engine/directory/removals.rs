@@ -89,7 +89,6 @@ impl Removals {
 }
 
 impl Directory {
-    #[doc(hidden)]
     #[must_use]
     pub const fn removals(&self) -> &Removals {
         &self.removals
@@ -100,7 +99,6 @@ impl Directory {
     }
 
     /// The current version of an object, with the details of a status page's posts omitted.
-    #[doc(hidden)]
     #[must_use]
     pub fn version(&self, kind: ObjectKind, id: ObjectId) -> Option<Version> {
         Some(match kind {

@@ -106,7 +106,6 @@ impl Directory {
     }
 
     /// The website and footer of a page, and the details of its posts.
-    #[doc(hidden)]
     #[must_use]
     pub fn page_details(&self, id: StatusPageId) -> Arc<PageDetails> {
         let details = self.status_pages.details.get(&id);

@@ -65,7 +65,6 @@ impl Handle {
     }
 
     /// Opens, updates or resolves the incident of a stage.
-    #[doc(hidden)]
     pub async fn set_stage(&self, stage: Stage) -> Result<(), CommandError> {
         self.fleet(move |fleet| Box::pin(fleet.set_stage(stage)))
             .await
@@ -73,7 +72,6 @@ impl Handle {
 
     /// The routing for the alert about an outage. It has the store's epoch, so that coordinators
     /// that report the same outage use the same idempotency key.
-    #[doc(hidden)]
     #[must_use]
     pub fn outage_routing(&self) -> Arc<Routing> {
         self.project.routing_in(self.epoch())
@@ -97,14 +95,12 @@ impl Handle {
     }
 
     /// The outage whose incident is stored and open.
-    #[doc(hidden)]
     #[must_use]
     pub fn open_outage(&self) -> Option<Outage> {
         Outage::find_open(self.incidents(true).iter().map(AsRef::as_ref))
     }
 
     /// Whether the incident of an outage is stored and resolved.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_resolved(&self, outage: Outage) -> bool {
         self.project
@@ -115,7 +111,6 @@ impl Handle {
 
     /// Like [`Self::report_outage`], but delays the resolution. It reads the results in the meantime,
     /// before they are compacted.
-    #[doc(hidden)]
     pub async fn report_outage_when_settled(
         &self,
         recovery: watch::Receiver<Recovery>,

@@ -53,7 +53,6 @@ impl Handle {
     }
 
     /// Like [`Self::account_session`], for the digest of the secret.
-    #[doc(hidden)]
     pub fn account_session_of(&self, digest: &Digest) -> Option<Arc<Account>> {
         let now = self.context.clock.now();
         let accounts = self.context.accounts.read();
@@ -230,7 +229,6 @@ impl Handle {
     }
 
     /// Whether the secret belongs to a valid link from `user reset`.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_operator_reset(&self, secret: &str) -> bool {
         let (digest, now) = (token::digest(secret), self.context.clock.now());
@@ -242,7 +240,6 @@ impl Handle {
     ///
     /// # Errors
     /// The link is not valid, or the identity belongs to another account.
-    #[doc(hidden)]
     pub async fn reset_identity(&self, secret: &str, identity: Identity) -> Result<String> {
         let link = token::digest(secret);
         let (secret, session) = new_secret();

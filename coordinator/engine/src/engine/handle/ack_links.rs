@@ -22,7 +22,6 @@ impl Handle {
     ///
     /// # Errors
     /// The delivery log cannot be read.
-    #[doc(hidden)]
     pub async fn covered_incidents(
         &self,
         link: DigestLink,
@@ -63,7 +62,6 @@ impl Handle {
     ///
     /// # Errors
     /// It has, or there is no such open incident.
-    #[doc(hidden)]
     pub async fn acknowledge_as_of(
         &self,
         by: Actor,

@@ -79,11 +79,9 @@ fleet_commands! {
     /// Another project owns it, or the engine is stopping.
     pub fn add_region(by: Actor, region: Region) -> () = add_region(&by, region);
 
-    #[doc(hidden)]
     pub fn create_region_with(by: Actor, region: Region, settings: RegionSettings) -> RegionRecord
         = create_region(&by, region, settings);
 
-    #[doc(hidden)]
     pub fn change_region(by: Actor, region: Region, settings: RegionSettings) -> RegionRecord
         = update_region(&by, region, settings);
 
@@ -97,7 +95,6 @@ fleet_commands! {
     ///
     /// # Errors
     /// There is no such region, or something else uses it. Nothing is changed then.
-    #[doc(hidden)]
     pub fn retire_region(by: Actor, region: Region, token: Option<TokenId>) -> ()
         = retire_region(&by, &region, token);
 
@@ -114,7 +111,6 @@ fleet_commands! {
     ) -> (AgentTokenRecord, String) = create_agent_token(&by, region, agent_name, label, ttl);
 
     /// Like [`Handle::revoke_agent_token`], and returns the names of the agents that it disconnected.
-    #[doc(hidden)]
     pub fn revoke_agent_token_with_names(by: Actor, reference: &str) -> (AgentTokenRecord, Vec<Name>)
         = revoke_agent_token(&by, &reference), cloning reference;
 

@@ -65,7 +65,6 @@ impl Handle {
 
     /// The peer address of an agent's session. `None` if the agent is disconnected or belongs to
     /// another project.
-    #[doc(hidden)]
     #[must_use]
     pub fn peer_address(&self, agent: &AgentView) -> Option<IpAddr> {
         let is_visible = agent.session.is_some() && agent.record.project == self.project.id;
@@ -74,7 +73,6 @@ impl Handle {
     }
 
     /// The registered agents of all projects.
-    #[doc(hidden)]
     pub fn all_agents(&self) -> HashSet<AgentId> {
         let mut all = HashSet::<AgentId>::new();
         for project in self.context.projects.all() {
@@ -185,7 +183,6 @@ impl Handle {
     }
 
     /// Applies an agent's report of a failing address.
-    #[doc(hidden)]
     pub async fn report_address(
         &self,
         agent: AgentId,
@@ -211,7 +208,6 @@ fleet_commands! {
 
     /// Like [`Handle::connect`], and keeps the peer address for the duration of the session. Dropping
     /// the receiver cancels a queued call.
-    #[doc(hidden)]
     pub fn connect_from(arrival: Arrival, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>) -> Snapshot
         = connect_if_waiting(arrival, peer, sender);
 }

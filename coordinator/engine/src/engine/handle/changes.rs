@@ -10,14 +10,12 @@ use super::Handle;
 
 impl Handle {
     /// Decrypts the versions in removal records and changes.
-    #[doc(hidden)]
     #[must_use]
     pub fn encryption(&self) -> Arc<dyn Seal> {
         self.context.stores.state.encryption()
     }
 
     /// Up to `limit` unexpired changes among `ids` that `matches` accepts, newest first.
-    #[doc(hidden)]
     pub async fn find_changes(
         &self,
         ids: Range<ChangeId>,

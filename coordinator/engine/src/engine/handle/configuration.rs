@@ -91,14 +91,12 @@ impl Handle {
         self.directory.read().configuration()
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn compact_configuration(&self) -> CompactConfiguration {
         self.directory.read().compact_configuration()
     }
 
     /// Waits for the project's earlier applies. Each would make a concurrently computed plan stale.
-    #[doc(hidden)]
     pub async fn lock_applies(&self) -> OwnedMutexGuard<()> {
         Arc::clone(&self.project.applying).lock_owned().await
     }
@@ -128,7 +126,6 @@ impl Handle {
     }
 
     /// Like [`Self::plan`], with `monitors` in place of those in `desired`.
-    #[doc(hidden)]
     pub fn plan_with(
         &self,
         current: &CompactConfiguration,
@@ -231,7 +228,6 @@ fleet_commands! {
     ///
     /// # Errors
     /// There is no such channel.
-    #[doc(hidden)]
     pub fn test_channel_as_critical(by: Actor, reference: &str) -> String
         = test_channel(&by, &reference, true), cloning reference;
 
@@ -264,7 +260,6 @@ fleet_commands! {
 
     /// # Errors
     /// No active or scheduled silence has this name or ID, or the result is invalid.
-    #[doc(hidden)]
     pub fn update_silence(by: Actor, reference: String, edit: SilenceEdit) -> Silence
         = update_silence(&by, &reference, &edit);
 
@@ -287,6 +282,5 @@ fleet_commands! {
     /// The configuration has changed since the plan was computed.
     pub fn apply(by: Actor, plan: Plan) -> () = apply_plan(&by, plan.compact(), PlanExtras::default());
 
-    #[doc(hidden)]
     pub fn apply_compact(by: Actor, plan: CompactPlan, extras: PlanExtras) -> () = apply_plan(&by, plan, extras);
 }

@@ -43,7 +43,6 @@ impl Handle {
 
     /// The heartbeat of this project that has the ping token with this digest, if any. Fails if
     /// another project uses the token, or if this project has tried too many.
-    #[doc(hidden)]
     pub fn ping_token_holder(&self, digest: &[u8; 32]) -> Result<Option<MonitorId>, Problem> {
         let holder = self.directory.read().ping_token_holder(digest);
         if holder.is_none() {
@@ -208,14 +207,12 @@ fn unavailable(error: StoreError) -> CommandError {
 
 fleet_commands! {
     /// Saves a new heartbeat that may be paused from the start.
-    #[doc(hidden)]
     pub fn add_heartbeat(
         by: Actor, draft: HeartbeatDraft, token: PingToken, paused: bool
     ) -> Arc<Heartbeat> = create_heartbeat(&by, draft, token, paused);
 
     /// Like [`Self::update_heartbeat`], but can also set the paused state and the ping token in the
     /// same commit.
-    #[doc(hidden)]
     pub fn change_heartbeat(
         by: Actor, reference: &str, etag: Option<u64>,
         edit: impl FnOnce(&HeartbeatSpec) -> Result<HeartbeatDraft, Problems> + Send + 'static,
@@ -239,7 +236,6 @@ fleet_commands! {
         = remove_heartbeat(&by, &reference, etag, &[]), cloning reference;
 
     /// Like [`Self::remove_heartbeat`]. It counts as pruned by its labels with one of the `keys`.
-    #[doc(hidden)]
     pub fn prune_heartbeat(by: Actor, reference: &str, etag: Option<u64>, keys: Vec<String>) -> ()
         = remove_heartbeat(&by, &reference, etag, &keys), cloning reference;
 

@@ -9,14 +9,12 @@ use vigilmon_common::incident::context::Concurrent;
 use super::Handle;
 
 impl Handle {
-    #[doc(hidden)]
     #[must_use]
     pub fn open_incident_count(&self) -> usize {
         self.project.incidents.open_count()
     }
 
     /// The open incident of a monitor or heartbeat.
-    #[doc(hidden)]
     #[must_use]
     pub fn open_incident_of(&self, monitor: MonitorId) -> Option<Arc<Incident>> {
         let incidents = &self.project.incidents;
@@ -24,7 +22,6 @@ impl Handle {
     }
 
     /// The project's incidents that began together with this one, except archived ones.
-    #[doc(hidden)]
     #[must_use]
     pub fn concurrent_incidents(&self, incident: &Incident) -> Option<Concurrent> {
         self.project.incidents.concurrent(incident)

@@ -17,7 +17,6 @@ const PART_MAX: usize = 100;
 
 impl Handle {
     /// The engine bound to the project of a key, and whether that is its current key or the previous one.
-    #[doc(hidden)]
     #[must_use]
     pub fn find_incoming_key(&self, key: &str) -> Option<(Self, bool)> {
         let (project, digest) = self.secret_owner(key);
@@ -27,14 +26,12 @@ impl Handle {
             .then(|| (self.in_project_of(project.id), is_current))
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn incoming_key(&self) -> Option<IncomingKey> {
         self.directory.read().incoming_key().cloned()
     }
 
     /// Applies and commits a request. Returns how many of its alerts exceeded the project's limit.
-    #[doc(hidden)]
     pub async fn receive_alerts(&self, request: Request) -> Result<usize, IncomingError> {
         if request.is_truncated {
             self.report_lost_alerts(Loss::Limit).await;
@@ -57,7 +54,6 @@ impl Handle {
         Ok(rejected)
     }
 
-    #[doc(hidden)]
     pub async fn report_lost_alerts(&self, loss: Loss) {
         // Sending fails only while the engine stops.
         let _ = self
@@ -67,7 +63,6 @@ impl Handle {
     }
 
     /// The time and result of the last request with the project's key since startup.
-    #[doc(hidden)]
     #[must_use]
     pub fn last_incoming_request(&self) -> Option<(Time, Result<usize, String>)> {
         let last = self.project.last_incoming_request.lock();
@@ -75,14 +70,12 @@ impl Handle {
     }
 
     /// Records the number of alerts in a request, or its error.
-    #[doc(hidden)]
     pub fn set_last_incoming_request(&self, result: Result<usize, String>) {
         let last = self.project.last_incoming_request.lock();
         *last.unwrap_or_else(PoisonError::into_inner) = Some((self.context.clock.now(), result));
     }
 
     /// See [`incoming::deadline`]. `None` for other incidents.
-    #[doc(hidden)]
     #[must_use]
     pub fn incoming_deadline(&self, incident: &Incident) -> Option<Time> {
         incoming::deadline(incident, &self.context.constants).filter(|_| incident.is_incoming())
@@ -92,7 +85,6 @@ impl Handle {
 fleet_commands! {
     /// Stores the key for incoming alerts, unless the project has one and `rotates` is false. Returns the
     /// current key.
-    #[doc(hidden)]
     pub fn set_incoming_key(by: Actor, key: IncomingKey, rotates: bool) -> IncomingKey
         = set_incoming_key(&by, key, rotates);
 }

@@ -72,7 +72,6 @@ impl Handle {
     }
 
     /// The pending emails of one of this project's pages, if it has subscriptions enabled.
-    #[doc(hidden)]
     pub fn mailing_status(&self, page: StatusPageId) -> Option<MailingStatus> {
         let (mailings, progress, last_error) = self.context.mailings.with(page, |it| {
             let mailings = Arc::clone(&it.mailings);
@@ -93,7 +92,6 @@ impl Handle {
 
     /// The pages of all projects that wait for the SMTP server or for their email quota. Without an
     /// SMTP server, these are all pages that have subscriptions enabled.
-    #[doc(hidden)]
     pub fn stalled_pages(&self, has_smtp: bool) -> Vec<StalledPage> {
         let stalled: Vec<_> = {
             let pages = self.context.mailings.lock();

@@ -27,7 +27,6 @@ impl Handle {
 
     /// The channel for display: disabled while the project may email none of its recipients. That is
     /// not stored, so it ends when a recipient joins.
-    #[doc(hidden)]
     pub fn effective_channel(&self, mut channel: Channel) -> Channel {
         if !self.project.settings().trusted
             && lacks_member(&channel, self.project.id, &self.context.accounts.read())
@@ -39,7 +38,6 @@ impl Handle {
 
     /// The routing for display, with [`Self::effective_channel`] applied. It keeps the published
     /// `on_call`, because that determines who is notified.
-    #[doc(hidden)]
     pub fn effective_routing(&self) -> Routing {
         let mut routing = Routing::clone(&self.project.routing());
         let channels = routing.channels.into_iter();
@@ -50,7 +48,6 @@ impl Handle {
     }
 
     /// A warning for each channel that lists the address of a member who is being removed.
-    #[doc(hidden)]
     pub fn removal_warnings(&self, email: &Email) -> Vec<String> {
         let (is_trusted, now) = (self.project.settings().trusted, self.context.clock.now());
         let overrides = self.project.directory.read().overrides().clone();
@@ -66,7 +63,6 @@ impl Handle {
     }
 
     /// Like [`Self::removal_warnings`], for all projects, because trusted ones also email non-members.
-    #[doc(hidden)]
     pub fn account_removal_warnings(&self, email: &Email) -> Vec<String> {
         let mut warnings = Vec::new();
         for state in self.context.projects.all() {
@@ -91,7 +87,6 @@ impl Handle {
     }
 
     /// Up to `limit` of this project's members and unexpired invitations that sort after `address`.
-    #[doc(hidden)]
     pub fn members_after(&self, address: &str, limit: usize) -> Vec<Member> {
         let (accounts, now) = (self.context.accounts.read(), self.context.clock.now());
         let members = accounts.members_after(self.project.id, address);
@@ -100,7 +95,6 @@ impl Handle {
     }
 
     /// Up to `limit` of the installation's accounts that sort after `address`.
-    #[doc(hidden)]
     pub fn accounts_after(&self, address: &str, limit: usize) -> Vec<Arc<Account>> {
         let accounts = self.context.accounts.read();
         accounts.all_after(address).take(limit).cloned().collect()

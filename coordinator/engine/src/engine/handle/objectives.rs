@@ -76,7 +76,6 @@ impl Handle {
     ///
     /// # Errors
     /// The history of an old month cannot be read.
-    #[doc(hidden)]
     pub async fn measure_objectives(&self, month: Option<Month>) -> Result<Measured, CommandError> {
         let slot = &self.project.objective_figures.0[usize::from(month.is_some())];
         let mut cached = Arc::clone(slot).lock_owned().await;
@@ -181,14 +180,12 @@ fleet_commands! {
     ///
     /// # Errors
     /// The draft is invalid, its name is taken, the project has too many, or the etag is stale.
-    #[doc(hidden)]
     pub fn save_objective(
         by: Actor, draft: ObjectiveDraft, replaces: Option<(ObjectiveId, Option<u64>)>
     ) -> Objective = save_objective(&by, &draft, replaces);
 
     /// # Errors
     /// There is no such objective, or the etag is stale.
-    #[doc(hidden)]
     pub fn remove_objective(by: Actor, reference: &str, etag: Option<u64>) -> ()
         = remove_objective(&by, &reference, etag), cloning reference;
 }

@@ -38,7 +38,6 @@ pub struct AlertingFault {
 
 impl Handle {
     /// All projects except `default`, sorted by name.
-    #[doc(hidden)]
     pub fn other_projects(&self) -> Vec<ProjectSummary> {
         let mut summaries = Vec::new();
         for project in self
@@ -149,7 +148,6 @@ impl Handle {
     }
 
     /// The name of each task that alerts depend on, and a future that ends when it responds or stops.
-    #[doc(hidden)]
     #[must_use]
     pub fn probe_tasks(&self) -> Vec<(&'static str, BoxFuture<'_, bool>)> {
         let notifier = self.context.notifier.probe().map(|()| true).boxed();
@@ -186,7 +184,6 @@ impl Handle {
     }
 
     /// Whether alerting works: all owners respond, a commit syncs, and the notifier responds.
-    #[doc(hidden)]
     pub async fn can_alert(&self) -> bool {
         let no_channel = ChannelId::from_bytes([0; 16]);
         self.answers().await
@@ -197,7 +194,6 @@ impl Handle {
 
     /// Why the dead man's switch must alert although [`Self::can_alert`] holds. Only the channels of
     /// `default` count, so that a tenant can neither trigger nor satisfy the switch.
-    #[doc(hidden)]
     #[must_use]
     pub fn alerting_fault(&self) -> Option<AlertingFault> {
         let routing = self.context.projects.default_project().routing();
@@ -216,7 +212,6 @@ impl Handle {
 
     /// Whether no project has a monitor or heartbeat, or uses incoming alerts. Their key counts only together
     /// with a channel, because viewing a page creates it.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_installation_empty(&self) -> bool {
         self.context.projects.all().iter().all(|project| {

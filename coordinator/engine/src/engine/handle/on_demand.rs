@@ -168,7 +168,6 @@ impl Handle {
     }
 
     /// Like [`Self::check_draft`], for a draft that may replace a stored monitor.
-    #[doc(hidden)]
     pub fn check_replacement(
         &self,
         draft: &MonitorDraft,

@@ -33,14 +33,12 @@ impl Handle {
 
     /// A handle for the project with this ID. If the project was removed, it is empty and rejects
     /// all commands.
-    #[doc(hidden)]
     pub fn in_project_of(&self, id: ProjectId) -> Self {
         self.bound_to(self.context.projects.get(id))
     }
 
     /// A handle for the only project that can have the key. See
     /// [`Projects::owner`](crate::engine::projects::Projects::owner).
-    #[doc(hidden)]
     pub fn in_owner_of(&self, key: &Key) -> Self {
         self.bound_to(self.context.projects.owner(key))
     }
@@ -52,20 +50,17 @@ impl Handle {
     }
 
     /// The settings of all projects, sorted by name.
-    #[doc(hidden)]
     pub fn all_projects(&self) -> Vec<Arc<Project>> {
         let all = self.context.projects.all();
         all.iter().map(|project| project.settings()).collect()
     }
 
     /// Whether another project owns the region.
-    #[doc(hidden)]
     pub fn is_foreign_region(&self, region: &Region) -> bool {
         let owner = self.context.projects.region_owner(region);
         owner.is_some_and(|owner| owner != self.project.id)
     }
 
-    #[doc(hidden)]
     pub fn is_removed(&self) -> bool {
         self.context.projects.find(self.project.id).is_none()
     }
@@ -88,13 +83,11 @@ fleet_commands! {
         = create_project(&by, project);
 
     /// Changes the settings of this handle's project.
-    #[doc(hidden)]
     pub fn update_project(
         by: Actor,
         edit: impl FnOnce(&Project) -> Result<Project, Problems> + Send + 'static
     ) -> () = update_project(&by, edit);
 
     /// Removes this handle's project. Without `force`, it must be empty.
-    #[doc(hidden)]
     pub fn remove_project(by: Actor, force: bool) -> () = remove_project(&by, force);
 }

@@ -7,6 +7,5 @@ use crate::engine::command::CommandError;
 
 fleet_commands! {
     /// Registers a token, and creates its region, unless the token is already on record.
-    #[doc(hidden)]
     pub fn provision(file: TokenFile) -> Registration = provision(&file);
 }

@@ -43,7 +43,6 @@ impl Handle {
     }
 
     /// The quota problem of any configuration with this many monitors, which needs no validation of them.
-    #[doc(hidden)]
     #[must_use]
     pub fn monitor_quota_problems(&self, count: usize) -> Problems {
         let (project, now) = (self.project.settings(), self.context.clock.now());

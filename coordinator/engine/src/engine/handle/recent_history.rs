@@ -25,13 +25,11 @@ pub struct MonitorHistory {
 
 impl Handle {
     /// The response time and certificate expiry of each monitor that has either.
-    #[doc(hidden)]
     pub fn readings(&self) -> &MonitorReadings {
         &self.project.readings
     }
 
     /// Whether the certificate or domain of each of these monitors has reached a warning threshold.
-    #[doc(hidden)]
     pub async fn expiring(
         &self,
         ids: &[MonitorId],
@@ -43,7 +41,6 @@ impl Handle {
     }
 
     /// The history of each of these monitors.
-    #[doc(hidden)]
     pub async fn recent_history(
         &self,
         ids: &[MonitorId],

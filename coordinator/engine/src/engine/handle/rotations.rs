@@ -12,14 +12,12 @@ fleet_commands! {
     ///
     /// # Errors
     /// There is no such rotation, the override is invalid, or the rotation has too many.
-    #[doc(hidden)]
     pub fn create_override(
         by: Actor, rotation: ChannelId, to: Vec<ChannelId>, from: Time, until: Time
     ) -> Override = create_override(&by, rotation, to, from, until);
 
     /// # Errors
     /// There is no such rotation or override.
-    #[doc(hidden)]
     pub fn delete_override(by: Actor, rotation: ChannelId, id: u64) -> ()
         = delete_override(&by, rotation, id);
 }

@@ -26,7 +26,6 @@ pub struct BlockedChannel {
     pub cause: Blocked,
 }
 
-#[doc(hidden)]
 impl Handle {
     /// The stored settings, as last committed.
     #[must_use]
@@ -47,7 +46,6 @@ impl Handle {
     }
 
     /// The channels of all projects whose secrets this key does not decrypt.
-    #[doc(hidden)]
     #[must_use]
     pub fn undecryptable_channels(&self, key: &SecretKey) -> Vec<BlockedChannel> {
         self.find_blocked(|kind, _| {

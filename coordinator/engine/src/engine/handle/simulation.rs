@@ -29,7 +29,6 @@ pub struct SimulationPermit {
 
 impl Handle {
     /// Waits for a turn. A project runs one simulation at a time, so that it cannot block the others.
-    #[doc(hidden)]
     pub async fn admit_simulation(&self) -> Result<SimulationPermit, Throttled> {
         let acquire = async {
             let project = Arc::clone(&self.project.throttle.simulation);
@@ -45,7 +44,6 @@ impl Handle {
     }
 
     /// Replays the monitor's results in a period under its current and the proposed settings.
-    #[doc(hidden)]
     pub async fn simulate_policy(
         &self,
         mut permit: SimulationPermit,

@@ -25,14 +25,12 @@ impl Handle {
 
     /// The statuses that pages show. Unlike in [`Self::standing`], a flapping monitor is degraded while
     /// it is up, and inactive entries differ from unknown ones.
-    #[doc(hidden)]
     #[must_use]
     pub fn entry_statuses(&self, ids: &[MonitorId]) -> Vec<Option<EntryStatus>> {
         self.project.entry_statuses(ids, self.context.clock.now())
     }
 
     /// Whether any of these is down now, even during maintenance.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_any_down(&self, ids: &[MonitorId]) -> bool {
         self.project.is_any_down(ids)
@@ -76,7 +74,6 @@ impl Handle {
     }
 
     /// Like [`Self::daily`], for each of a page's components.
-    #[doc(hidden)]
     #[must_use]
     pub fn component_uptime(&self, page: &StatusPage, days: u32) -> Vec<Option<ComponentUptime>> {
         let member = |id: MonitorId| {
@@ -112,7 +109,6 @@ fleet_commands! {
     ) -> StatusPage = save_status_page(&by, draft, None, replaces);
 
     /// Like [`Self::save_status_page`], and also sets whether the page shows response times.
-    #[doc(hidden)]
     pub fn save_status_page_with(
         by: Actor, draft: StatusPageDraft, response_times: Option<bool>,
         replaces: Option<(StatusPageId, Option<u64>)>
@@ -136,7 +132,6 @@ fleet_commands! {
     ///
     /// # Errors
     /// The page does not exist, or the draft is rejected.
-    #[doc(hidden)]
     pub fn publish_post(by: Actor, reference: &str, status: PostStatus, draft: PostDraft) -> Post
         = post(&by, &reference, status, draft), cloning reference;
 
@@ -144,7 +139,6 @@ fleet_commands! {
     ///
     /// # Errors
     /// There is no such page or post, or the title or text is rejected.
-    #[doc(hidden)]
     pub fn update_post(by: Actor, reference: &str, number: u64, title: Option<String>, text: Option<String>) -> Post
         = update_post(&by, &reference, number, title.as_deref(), text.as_deref()), cloning reference;
 

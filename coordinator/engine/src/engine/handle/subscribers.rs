@@ -79,7 +79,6 @@ fleet_commands! {
     ///
     /// # Errors
     /// The page does not exist, has subscriptions enabled, or would have too many subscribers.
-    #[doc(hidden)]
     pub fn add_subscribers(by: Actor, reference: &str, emails: BTreeSet<Email>) -> Added
         = add_subscribers(&by, &reference, &emails), cloning reference;
 

@@ -32,7 +32,6 @@ pub struct Watched {
 
 impl Handle {
     /// Stores the marks that a shutdown would store, so that a backup has the current figures.
-    #[doc(hidden)]
     pub async fn checkpoint_uptime(&self) -> Result<(), CommandError> {
         let stored = close_unevaluated(&self.context).await;
         stored.map_err(|error| CommandError::Unavailable(error.to_string()))
@@ -57,7 +56,6 @@ impl Handle {
     }
 
     /// The first `limit` monitors and the first `limit` heartbeats whose names sort after `name`.
-    #[doc(hidden)]
     pub fn watched_after(&self, name: &str, limit: usize) -> Vec<Watched> {
         let directory = self.directory.read();
         let monitors = directory.monitors_after(name).take(limit);
@@ -68,7 +66,6 @@ impl Handle {
     }
 
     /// The monitors and heartbeats that have all of `labels`, sorted by name.
-    #[doc(hidden)]
     #[must_use]
     pub fn watched_with_labels(&self, labels: &BTreeMap<String, String>) -> Vec<Watched> {
         let directory = self.directory.read();
@@ -142,7 +139,6 @@ impl Handle {
     }
 
     /// Like [`Self::uptime`]. A page that continues a report reuses what the previous page has read.
-    #[doc(hidden)]
     pub async fn uptime_page(
         &self,
         targets: &[Watched],
@@ -153,7 +149,6 @@ impl Handle {
     }
 
     /// Like [`Self::uptime`], and also returns the outages that the figures count.
-    #[doc(hidden)]
     pub async fn uptime_with_outages(
         &self,
         targets: &[Watched],

@@ -47,7 +47,6 @@ impl IntakeStatus {
     }
 
     /// Sets whether pings may also arrive through other coordinators.
-    #[doc(hidden)]
     pub fn set_forwarded(&self, is_forwarded: bool) {
         self.0.is_forwarded.store(is_forwarded, Ordering::Relaxed);
     }
@@ -58,7 +57,6 @@ impl IntakeStatus {
 
     /// The current state. It is also `Full` if the limit was reached at any time since the last
     /// call.
-    #[doc(hidden)]
     pub fn take(&self) -> Intake {
         let was_full = self.0.was_full.swap(false, Ordering::SeqCst);
         if self.0.is_closed.load(Ordering::SeqCst) {

@@ -24,7 +24,6 @@ const OUTAGE_TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Senders {
     /// `None` if the channel opens no connections.
-    #[doc(hidden)]
     #[must_use]
     pub fn endpoint(&self, channel: &Channel) -> Option<Endpoint> {
         let url = match &channel.kind {
@@ -49,7 +48,6 @@ impl Senders {
     }
 
     /// The endpoints that accept a TCP connection.
-    #[doc(hidden)]
     pub async fn reachable(&self, endpoints: Endpoints) -> Endpoints {
         self.reachable_within(endpoints, CONNECTION_TEST_TIMEOUT)
             .collect()
@@ -58,7 +56,6 @@ impl Senders {
 
     /// Whether the channel or the fallback of any of these notifications accepts a TCP connection, or
     /// none needs one.
-    #[doc(hidden)]
     pub async fn reaches_any(&self, entries: &[OutboxEntry], routing: &Routing) -> bool {
         let endpoints: Endpoints = entries
             .iter()

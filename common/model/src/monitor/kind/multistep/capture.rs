@@ -75,7 +75,6 @@ impl Step {
     }
 
     /// Whether a capture has a [costly](JsonAssertion::is_costly) path.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_costly_capture(&self) -> bool {
         let mut captures = self.captures.iter();

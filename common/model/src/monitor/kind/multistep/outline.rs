@@ -18,7 +18,6 @@ const TOKENS_MAX: usize = 64;
 
 impl Step {
     /// Whether a result shows only the [`Outline`] of a response with this status.
-    #[doc(hidden)]
     #[must_use]
     pub fn withholds_values(&self, status: u16) -> bool {
         !self.captures.is_empty() && (200..400).contains(&status)

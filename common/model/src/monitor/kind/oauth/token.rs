@@ -130,14 +130,12 @@ impl TokenCache {
     }
 
     /// Prevents a 403 from replacing the token before `until`. See [`Self::is_kept`].
-    #[doc(hidden)]
     pub fn keep_until(&self, until: Duration) {
         if let Some(cached) = &mut *self.lock() {
             cached.kept_until = until;
         }
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn is_kept(&self, now: Duration) -> bool {
         self.lock().as_ref().is_some_and(|it| now < it.kept_until)
