@@ -17,7 +17,9 @@ use url::Url;
 use vigilmon_api::web_sessions;
 use vigilmon_api::web_sessions::{Permissions, WebSessions};
 use vigilmon_common::address::AddressPolicy;
-use vigilmon_engine::engine::Handle;
+pub use vigilmon_engine::demo::UNAFFECTED_MONITORS;
+pub use vigilmon_engine::demo::job::DemoJob;
+pub use vigilmon_engine::engine::{Actor, CommandError, Handle};
 use vigilmon_runtime::clock::SharedClock;
 
 use crate::context;

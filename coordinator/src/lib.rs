@@ -15,7 +15,4 @@ pub mod http;
 pub mod init;
 mod listener;
 pub mod options;
-mod released;
 pub mod restore;
-
-pub use released::*;

@@ -12,11 +12,11 @@ use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::time::Time;
-use vigilmon_coordinator::secret::SecretKey;
-use vigilmon_coordinator::store::{self, Change, DataDir, RegionResult, ResultQuery};
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::result_service_client::ResultServiceClient;
+use vigilmon_store::secret::SecretKey;
+use vigilmon_store::{Change, DataDir, RegionResult, ResultQuery};
 use vigilmon_tests::background::wait_for;
 use vigilmon_tests::up::{Options, REGIONS, Up};
 
@@ -85,7 +85,7 @@ pub(crate) fn print() {
 async fn store_results(data: &Path) -> (Time, Duration) {
     let data = DataDir::open(data).expect("the coordinator has stopped");
     let key = SecretKey::open(data.path()).expect("the coordinator created the secret key");
-    let opened = store::open(&data, Epoch::from_bytes([0; 16]), Arc::new(key)).await;
+    let opened = vigilmon_store::open(&data, Epoch::from_bytes([0; 16]), Arc::new(key)).await;
     let opened = opened.expect("the stores are intact");
     let monitor = opened
         .state

@@ -21,9 +21,9 @@ use vigilmon_common::response_times::HOUR;
 use vigilmon_common::result::{CheckResult, Phases, Run};
 use vigilmon_common::session::agent::{BATCH_MAX, STEADY_WAIT};
 use vigilmon_common::time::Time;
-use vigilmon_coordinator::store::postgres::{self, DatabaseUrl, Membership};
-use vigilmon_coordinator::store::{self, DataDir, HistoryStore, Plain, RegionResult, ResultQuery};
 use vigilmon_runtime::clock::SystemClock;
+use vigilmon_store::postgres::{self, DatabaseUrl, Membership};
+use vigilmon_store::{DataDir, HistoryStore, Plain, RegionResult, ResultQuery};
 use vigilmon_tests::background::wait_for;
 use vigilmon_tests::database::Database;
 use vigilmon_tests::up::REGIONS;
@@ -49,7 +49,7 @@ pub(crate) fn print() {
     for workload in workloads(&[1000, 10_000], &[1, 24]) {
         let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let data = DataDir::open(&directory.path().join("data")).expect("the directory opens");
-        let opened = wait_for(store::open(&data, EPOCH, Arc::new(Plain)));
+        let opened = wait_for(vigilmon_store::open(&data, EPOCH, Arc::new(Plain)));
         let history = opened.expect("the history opens").stores.history;
         let size = || allocated(data.path());
         measure(workload, &history, written_by_process, size);
@@ -77,7 +77,7 @@ async fn print_year() {
     println!("  days  in all  journals  catalog  peak so far");
     let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let data = DataDir::open(&directory.path().join("data")).expect("the directory opens");
-    let opened = store::open(&data, EPOCH, Arc::new(Plain)).await;
+    let opened = vigilmon_store::open(&data, EPOCH, Arc::new(Plain)).await;
     let history = opened.expect("the history opens").stores.history;
     let (mut now, mut peak) = (START, 0.0_f64);
     for day in 1..=workload.hours / 24 {

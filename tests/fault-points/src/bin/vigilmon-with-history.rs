@@ -12,9 +12,9 @@ use vigilmon_common::id::{Epoch, IncidentId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked};
-use vigilmon_coordinator::secret::SecretKey;
-use vigilmon_coordinator::store::{self, Change, DataDir};
 use vigilmon_runtime::clock::SystemClock;
+use vigilmon_store::secret::SecretKey;
+use vigilmon_store::{Change, DataDir};
 
 const HOUR: Duration = Duration::from_hours(1);
 const HOURS_A_DAY: u32 = 24;
@@ -33,7 +33,7 @@ async fn main() -> anyhow::Result<()> {
     let hours = days.parse::<u32>()? * HOURS_A_DAY;
     let data = DataDir::open(Path::new(data))?;
     let key = SecretKey::open(data.path())?;
-    let opened = store::open(&data, Epoch::from_bytes([0; 16]), Arc::new(key)).await?;
+    let opened = vigilmon_store::open(&data, Epoch::from_bytes([0; 16]), Arc::new(key)).await?;
     let now = SystemClock::shared().now().as_millis();
     let hour = i64::try_from(HOUR.as_millis())?;
     let last = Time::from_millis(now - now % hour);

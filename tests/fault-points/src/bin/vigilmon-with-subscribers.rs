@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use vigilmon_common::id::Epoch;
 use vigilmon_common::status_page::subscriber::{Subscriber, SubscriberChange, SubscriberState};
-use vigilmon_coordinator::secret::SecretKey;
-use vigilmon_coordinator::store::{self, Change, DataDir};
 use vigilmon_runtime::random;
+use vigilmon_store::secret::SecretKey;
+use vigilmon_store::{Change, DataDir};
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
@@ -18,7 +18,7 @@ async fn main() -> anyhow::Result<()> {
     };
     let data = DataDir::open(Path::new(data))?;
     let key = SecretKey::open(data.path())?;
-    let opened = store::open(&data, Epoch::from_bytes([0; 16]), Arc::new(key)).await?;
+    let opened = vigilmon_store::open(&data, Epoch::from_bytes([0; 16]), Arc::new(key)).await?;
     let mut changes = Vec::new();
     for page in opened.state.status_pages.values() {
         for number in 1..=count.parse::<u64>()? {

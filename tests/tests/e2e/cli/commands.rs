@@ -1,6 +1,6 @@
 //! The JSON output and exit codes of commands, which scripts rely on.
 
-use vigilmon_coordinator::store::FORMAT;
+use vigilmon_store::FORMAT;
 use vigilmon_tests::cli::run_without_context;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::target::{Behaviour, Target};

@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde_json::Value;
 use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
-use vigilmon_coordinator::secret::SecretKey;
-use vigilmon_coordinator::store::{self, DataDir, backup};
+use vigilmon_store::secret::SecretKey;
+use vigilmon_store::{DataDir, backup};
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::command_line::{json, ok};
 use vigilmon_tests::receiver::{Receiver, SECRET};
@@ -176,7 +176,7 @@ fn an_upgrade_first_saves_the_stored_entries_in_their_format() {
         let data = DataDir::open(&sample.path().join("data")).unwrap();
         let key = SecretKey::open(data.path()).unwrap();
         let entries = tokio::runtime::Runtime::new().unwrap().block_on(async {
-            let opened = store::open(&data, Epoch::default(), Arc::new(key.clone())).await;
+            let opened = vigilmon_store::open(&data, Epoch::default(), Arc::new(key.clone())).await;
             let stores = opened.unwrap().stores;
             let entries = stores.state.export().await.unwrap();
             stores.close().await.unwrap();

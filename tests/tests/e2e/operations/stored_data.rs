@@ -22,8 +22,8 @@ use vigilmon_common::id::{Epoch, MonitorId};
 use vigilmon_common::incident::IncidentStatus;
 use vigilmon_common::time::Time;
 use vigilmon_common::warning::{DegradedWarning, PartialFailure};
-use vigilmon_coordinator::secret::SecretKey;
-use vigilmon_coordinator::store::{self, DataDir, HistoryStore, ResultQuery, State};
+use vigilmon_store::secret::SecretKey;
+use vigilmon_store::{DataDir, HistoryStore, ResultQuery, State};
 use vigilmon_tests::cli::{Cli, run_without_context};
 use vigilmon_tests::database::Database;
 use vigilmon_tests::process::Plan;
@@ -98,8 +98,12 @@ fn load_state(directory: &TempDir) -> Loaded {
     let path = directory.path().join("data");
     let data = DataDir::open(&path).unwrap();
     let key = Arc::new(SecretKey::open(&path).unwrap());
-    let (_, loaded) =
-        background::wait_for(store::open::open_compact(&data, Epoch::default(), key)).unwrap();
+    let (_, loaded) = background::wait_for(vigilmon_store::open::open_compact(
+        &data,
+        Epoch::default(),
+        key,
+    ))
+    .unwrap();
     Loaded {
         state: loaded.state,
         partial_warnings: loaded.partial_warnings,
@@ -798,7 +802,9 @@ fn assert_same_sealed_results(format: u32) {
     let data = DataDir::open(&path).unwrap();
     let key = Arc::new(SecretKey::open(&path).unwrap());
     background::wait_for(async {
-        let opened = store::open(&data, Epoch::default(), key).await.unwrap();
+        let opened = vigilmon_store::open(&data, Epoch::default(), key)
+            .await
+            .unwrap();
         let history = opened.stores.history.as_ref();
         assert_eq!(stored_results(history, &query).await, expected);
 

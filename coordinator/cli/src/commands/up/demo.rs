@@ -14,9 +14,7 @@ use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_common::objective::ObjectiveDraft;
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
-use vigilmon_coordinator::app::App;
-use vigilmon_coordinator::demo::job::DemoJob;
-use vigilmon_coordinator::engine::{Actor, CommandError};
+use vigilmon_coordinator::app::{Actor, App, CommandError, DemoJob};
 use vigilmon_coordinator::http::demo::Demo;
 
 use crate::output;

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use vigilmon_common::name::Region;
+use vigilmon_coordinator::app::{Actor, CommandError, Handle};
 use vigilmon_coordinator::context::{AGENTS_FILE, BUILT_IN_LABEL, LAST_REGIONS, write_private};
-use vigilmon_coordinator::engine::{Actor, CommandError, Handle};
 
 use crate::output;
 
