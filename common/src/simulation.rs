@@ -46,13 +46,14 @@ use notifications::Recipients;
 use replay::Replay;
 use timeline::{Change, Timeline};
 
-/// The policy settings other than `down_after`. The length is part of this constant's released type.
-pub const POLICY_KEYS: [&str; 4] = ["quorum", "failures", "successes", "regional_after"];
 /// All settings that a simulation can change.
-pub const SIMULATED_KEYS: [&str; 5] = {
-    let [quorum, failures, successes, regional_after] = POLICY_KEYS;
-    [quorum, failures, successes, regional_after, "down_after"]
-};
+pub const SIMULATED_KEYS: [&str; 5] = [
+    "quorum",
+    "failures",
+    "successes",
+    "regional_after",
+    "down_after",
+];
 /// The length of the simulated period if the caller specifies none.
 pub const PERIOD_DEFAULT: Duration = Duration::from_hours(7 * 24);
 

@@ -118,8 +118,8 @@ pub struct Flags {
     pub health: bool,
 }
 
-// All flags of the daemon. `Flags` is released, so it cannot have more fields. It also supplies the
-// command's description, which a doc comment here would replace.
+// All flags of the daemon. `Flags` supplies the command's description, which a doc comment here
+// would replace.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "vigilmon-agent")]
 pub struct DaemonFlags {

@@ -1,7 +1,5 @@
 //! The model that agents and coordinators share: monitors, check results, the schedule and the session
 //! protocol. It performs no I/O.
-//!
-//! This crate is internal. Its released items are re-exported by `vigilmon_common`.
 #![cfg_attr(all(test, vigilmon_fuzz), no_main)]
 #![deny(clippy::wildcard_enum_match_arm)]
 

@@ -1,5 +1,5 @@
-//! The stored state that only a heartbeat with failures or lost results has. It is separate from
-//! [`super::Durable`], which is released and cannot gain a field.
+//! The stored state that only a heartbeat with failures or lost results has. It is a separate
+//! record from [`super::Durable`].
 
 use vigilmon_model::time::Time;
 

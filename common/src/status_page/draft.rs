@@ -158,7 +158,7 @@ impl StatusPageDraft {
     }
 
     /// `stored` with the draft's website and footer, or `None` if nothing changes. Valid only if
-    /// [`Self::check`] passed. `response_times` is separate, because the draft is a released type.
+    /// [`Self::check`] passed.
     #[must_use]
     pub fn changed_details(
         &self,

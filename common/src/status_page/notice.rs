@@ -34,7 +34,7 @@ pub const TITLE_MAX: usize = 100;
 /// well below [`posts_max`].
 const OPEN_TITLES_MAX: usize = 20;
 
-/// The data of a page for which the released `StatusPage` and [`Post`] have no fields.
+/// The data of a page that is stored in a separate record from its `StatusPage`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct PageDetails {
     /// The HTTP or HTTPS URL that the logo and title link to. Empty if there is none.
@@ -47,7 +47,7 @@ pub struct PageDetails {
     pub posts: BTreeMap<u64, PostDetails>,
 }
 
-/// The data of a post for which the released [`Post`] has no fields.
+/// The data of a [`Post`] that is stored in the [`PageDetails`].
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct PostDetails {
     /// The notice that it joined, whose URL stays valid after its first post is deleted.

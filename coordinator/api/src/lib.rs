@@ -1,6 +1,4 @@
 //! The API layer, which authorizes and validates every request (`api`), and its REST mapping (`rest`).
-//!
-//! This crate is internal. Its released items are re-exported by `vigilmon_coordinator`.
 
 pub mod account_mail;
 pub mod api;

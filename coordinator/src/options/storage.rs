@@ -1,5 +1,4 @@
-//! Settings in addition to those in `Flags` and `Options`. These are exhaustive public
-//! structs, so a new field would break the code that constructs them.
+//! Settings in addition to those in `Flags` and `Options`.
 
 use clap::Args;
 use vigilmon_common::problem::Problems;

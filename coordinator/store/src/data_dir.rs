@@ -306,7 +306,6 @@ pub(crate) fn unexpected_entry(
 }
 
 /// The fix for an [`unexpected_entry`]. A new directory would not help if backups await a restore.
-/// The released errors have no other field that could record this.
 pub(crate) fn remedy_for(found: &str, otherwise: &'static str) -> &'static str {
     match found == automatic::DIRECTORY {
         true => {

@@ -20,8 +20,6 @@
 //! where writes are idempotent.
 //!
 //! This module makes no decisions and reads no clock. The engine determines the order of commits.
-//!
-//! This crate is internal. Its released items are re-exported by `vigilmon_coordinator`.
 
 use std::sync::Arc;
 

@@ -37,23 +37,14 @@ pub struct Loaded {
     pub state: State,
     /// Ordered by ID.
     pub monitors: Vec<Arc<CompactMonitor>>,
-    /// These are not in `state`, which is released and cannot gain a field.
     pub reports: BTreeMap<ChannelId, ChannelReport>,
-    /// Not in `state` for the same reason.
     pub page_details: BTreeMap<StatusPageId, PageDetails>,
-    /// Not in `state` for the same reason.
     pub overrides: BTreeMap<ChannelId, Overrides>,
-    /// Not in `state` for the same reason.
     pub shift_notices: BTreeMap<ChannelId, ShiftNotices>,
-    /// Not in `state` for the same reason.
     pub partial_warnings: BTreeMap<(MonitorId, PartialFailure), DegradedWarning>,
-    /// Not in `state` for the same reason.
     pub disruptions: BTreeMap<MonitorId, Disruptions>,
-    /// Not in `state` for the same reason.
     pub removals: Vec<Removal>,
-    /// Not in `state` for the same reason.
     pub objectives: Vec<Objective>,
-    /// Not in `state` for the same reason.
     pub incoming_keys: Vec<IncomingKey>,
 }
 

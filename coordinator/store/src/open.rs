@@ -26,8 +26,7 @@ use super::{
     keyspace_repair, sled_state,
 };
 
-/// Starts the cause of an [`OpenError::Damaged`] that [`recover`] can fix. A separate variant would
-/// break exhaustive matches.
+/// Starts the cause of an [`OpenError::Damaged`] that [`recover`] can fix.
 const INCOMPLETE: &str = "incomplete: ";
 /// Starts the cause of an [`OpenError::Damaged`] whose file [`recover`] can drop.
 const UNREADABLE: &str = "unreadable: ";

@@ -27,9 +27,8 @@ pub struct Hosts {
 }
 
 impl Hosts {
-    /// The listen address has no effect and remains only for compatibility with earlier callers.
-    /// Behind NAT or a published container port, clients use an IP address that this process cannot
-    /// know.
+    /// The listen address has no effect. Behind NAT or a published container port, clients use an IP
+    /// address that this process cannot know.
     #[must_use]
     pub fn new(public_url: &Url, _listen: Option<SocketAddr>) -> Self {
         let public = public_url.host_str().unwrap_or("localhost").to_owned();

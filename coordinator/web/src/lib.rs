@@ -1,7 +1,5 @@
 //! The dashboard (`pages`), the public status pages (`status`) and the demo page. They reach the engine
 //! only through the API layer.
-//!
-//! This crate is internal. Its released items are re-exported by `vigilmon_coordinator`.
 
 pub mod demo_page;
 mod erased;

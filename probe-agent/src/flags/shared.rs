@@ -17,7 +17,7 @@ pub struct CheckFlags {
     no_revocation_checks: Option<bool>,
 }
 
-/// The validated settings that the released [`crate::Options`] cannot hold.
+/// The validated settings of checks.
 #[derive(Clone, Debug, Default)]
 pub struct CheckOptions {
     /// `None` if scripts are disabled.

@@ -1,7 +1,7 @@
 //! Phrases that one component writes into a message, and that another one looks for.
 //!
-//! The released types that carry these messages have no field for the same fact. Keep the wording,
-//! because a CLI may call an older coordinator.
+//! The messages are stored, or cross the wire, without a field for the same fact. Keep the wording,
+//! because the reader can be of another version.
 
 /// Starts the reason of a gRPC error. The status code follows, and then the server's own message.
 pub const GRPC_ERROR: &str = "the health service returned ";

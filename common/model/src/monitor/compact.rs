@@ -153,7 +153,7 @@ impl CompactMonitor {
         }
     }
 
-    /// The full monitor, which then stays in memory. Only for released functions that return a reference.
+    /// The full monitor, which then stays in memory. Only for functions that return a reference.
     #[must_use]
     pub fn cached(&self) -> &Arc<Monitor> {
         self.cached.0.get_or_init(|| Arc::new(self.expand()))

@@ -1,6 +1,6 @@
 //! The names of the settings that an edit changes, and their encoding in an audit log entry.
 //!
-//! Values are omitted, because viewers can read incidents. The released entry has no field for a
+//! Values are omitted, because viewers can read incidents. The stored entry has no field for a
 //! list, so the names end its `detail`.
 
 use vigilmon_model::difference::{Field, difference};

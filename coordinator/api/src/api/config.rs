@@ -453,7 +453,6 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
         drop((desired, monitors));
         let mut unrouted = None;
         if let Ok(plan) = &mut plan {
-            // The planner's input is a released type, which cannot gain a field for this.
             for save in &mut plan.regions {
                 save.now.private |= private.contains(&save.now.region);
             }

@@ -1,6 +1,6 @@
 //! Lookups of a project's monitors.
 //!
-//! The directory holds them in their compact form. The released lookups return a reference to the full
+//! The directory holds them in their compact form. Some lookups return a reference to the full
 //! form, which then stays in memory, so `clippy.toml` forbids them in this workspace.
 
 use std::ops::Bound;
