@@ -204,7 +204,6 @@ pub(crate) async fn export(
         project: ctx.project(),
         now: ctx.now(),
         key: admin.as_ref().map(|admin| admin.secret_key()),
-        all_channels: request.all_channels,
     };
     Ok(Streaming::new(stream::iter(export.parts()?)))
 }

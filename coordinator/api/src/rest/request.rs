@@ -15,7 +15,6 @@ use super::operation::{Body, Operation, UPDATE_MASK};
 use super::routes::{Output, Verb};
 
 const PROJECT: &str = "project";
-const ALL_CHANNELS: &str = "all_channels";
 const MISPLACED: &str = "is not accepted in the body of this request";
 
 pub(super) struct Input {
@@ -46,12 +45,6 @@ impl Input {
             query.retain(|(key, _)| key != "cursor");
             let id = String::from_utf8_lossy(id.as_bytes());
             query.push(("cursor".to_owned(), id.into_owned()));
-        }
-        // The RPC's default exists only for older CLIs, which use gRPC.
-        if operation.query.iter().any(|it| it.name == ALL_CHANNELS)
-            && !query.iter().any(|(key, _)| key == ALL_CHANNELS)
-        {
-            query.push((ALL_CHANNELS.to_owned(), "true".to_owned()));
         }
         Self {
             path,

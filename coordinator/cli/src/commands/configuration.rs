@@ -167,6 +167,7 @@ pub(crate) async fn export(
     let request = v1::ExportRequest {
         project: client.project.clone(),
         show_secrets: args.show_secrets,
+        // Coordinators before 0.10.0 omit some channels without it.
         all_channels: true,
     };
     let mut parts = client.configuration().export(request).await?.into_inner();

@@ -12,8 +12,7 @@ use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, StoredValue};
-use vigilmon_common::notify::service::twilio_call::TWILIO_CALL;
-use vigilmon_common::notify::service::{URL, pushover};
+use vigilmon_common::notify::service::URL;
 use vigilmon_common::objective::Objective;
 use vigilmon_common::plural::counted;
 use vigilmon_common::references::existing;
@@ -41,14 +40,6 @@ pub(super) struct Export<'a> {
     pub(super) now: Time,
     /// Decrypts channel secrets. Without it, all secrets are redacted.
     pub(super) key: Option<&'a SecretKey>,
-    /// Also exports the channels that [`is_newer_than_0_6`] selects.
-    pub(super) all_channels: bool,
-}
-
-/// Whether a CLI of 0.6.0 would drop the type or a setting without a note. Later versions detect that themselves.
-fn is_newer_than_0_6(kind: &ChannelKind) -> bool {
-    matches!(kind, ChannelKind::Post { service, settings, .. }
-        if service.name == TWILIO_CALL.name || settings.contains_key(pushover::ACKNOWLEDGE))
 }
 
 impl Export<'_> {
@@ -93,13 +84,6 @@ impl Export<'_> {
         let mut channels: Vec<&Channel> = self.current.channels.values().collect();
         channels.sort_by(|a, b| a.name.cmp(&b.name));
         for channel in channels {
-            if !self.all_channels && is_newer_than_0_6(&channel.kind) {
-                let name = &channel.name;
-                parts.omit(format!(
-                    "channel {name}: its export needs a client of version 0.7.0"
-                ));
-                continue;
-            }
             let mut wire = channel_to_wire(channel, self.project, &|id| self.channel_name(id));
             wire.report = self.current.reports.get(&channel.id).map(report_to_wire);
             wire.fill_notify_shifts(self.current.notify_shifts.contains(&channel.id));

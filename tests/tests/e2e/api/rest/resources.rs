@@ -258,7 +258,7 @@ fn every_collection_can_be_managed() {
 }
 
 #[test]
-fn an_export_omits_the_channels_that_an_older_cli_cannot_write_only_for_that_cli() {
+fn an_export_has_all_channels_regardless_of_all_channels() {
     let (up, rest) = start();
     let account = "AC0123456789abcdef0123456789abcdef";
     let pushover = "--pushover apptoken --user-key userkey --priority 2";
@@ -271,19 +271,12 @@ fn an_export_omits_the_channels_that_an_older_cli_cannot_write_only_for_that_cli
     ] {
         ok(&up.cli(), &format!("channel add {channel}"));
     }
-    let export = |query: &str| {
+    for query in ["", "?all_channels=false"] {
         let config = rest.get(&format!("/config{query}")).data(200);
         let channels = config["channels"].as_array().unwrap().iter();
         let names = Vec::from_iter(channels.map(|it| it["name"].as_str().unwrap()));
-        (names.join(" "), config["omitted"].to_string())
-    };
-    assert_eq!(export("").0, "call push push-app");
-    let (names, omitted) = export("?all_channels=false");
-    assert_eq!(names, "push");
-    assert!(
-        omitted.contains("channel call: ") && omitted.contains("channel push-app: "),
-        "{omitted}"
-    );
+        assert_eq!(names, ["call", "push", "push-app"], "{query}");
+    }
     let file = ok(&up.cli(), "export");
     assert!(
         file.contains("twilio_call:") && file.contains("acknowledge: app"),
