@@ -2,7 +2,6 @@
 
 use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value, json};
-use tonic::Code;
 use vigilmon_common::monitor::CHECK_TYPES;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
@@ -543,12 +542,8 @@ async fn response_times(
         monitor: monitor.id.clone(),
         ..Default::default()
     };
-    match client.results().get_response_times(request).await {
-        Ok(response) => Ok(response.into_inner().regions),
-        // Older coordinators do not implement this method.
-        Err(status) if status.code() == Code::Unimplemented => Ok(Vec::new()),
-        Err(status) => Err(status.into()),
-    }
+    let response = client.results().get_response_times(request).await?;
+    Ok(response.into_inner().regions)
 }
 
 async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<u8, Failure> {

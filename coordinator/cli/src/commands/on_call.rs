@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args, Subcommand};
 use serde_json::json;
-use tonic::{Code, Status};
+use tonic::Status;
 use vigilmon_common::duration;
 use vigilmon_common::rotation::PERIOD_MAX;
 use vigilmon_proto::{convert, v1};
@@ -255,10 +255,7 @@ fn id_text(id: Option<u64>) -> String {
 }
 
 fn failure(status: Status) -> Failure {
-    match status.code() {
-        Code::Unimplemented => rotation::unsupported(),
-        _ => Failure::from(status)
-            .rename_field("duration", "--for")
-            .rename_field("ref", "rotation"),
-    }
+    Failure::from(status)
+        .rename_field("duration", "--for")
+        .rename_field("ref", "rotation")
 }

@@ -220,11 +220,7 @@ pub(crate) struct Silences(Vec<v1::Silence>);
 
 impl Silences {
     pub(crate) async fn of(monitor: &str, client: &Client) -> Result<Self, Failure> {
-        match list(monitor, false, client).await {
-            // Older coordinators do not support silences.
-            Err(status) if status.code() == Code::Unimplemented => Ok(Self(Vec::new())),
-            all => Ok(Self(all?)),
-        }
+        Ok(Self(list(monitor, false, client).await?))
     }
 
     /// The lines to append to the output about the monitor or heartbeat.

@@ -115,7 +115,11 @@ pub(crate) async fn require_support(client: &Client) -> Result<(), Failure> {
     };
     match is_implemented(client.channels().list_overrides(request).await)? {
         true => Ok(()),
-        false => Err(unsupported()),
+        false => Err(Failure::new(
+            exit::FAILED,
+            "the coordinator does not support on-call rotations",
+            "upgrade the coordinator",
+        )),
     }
 }
 
@@ -124,11 +128,6 @@ pub(super) fn warn_if_ignored(flags: &Flags<v1::Channel>, saved: &v1::Channel) {
     if flags.has("notify-shifts") && saved.notify_shifts().is_none() {
         output::note("warning: ignored --notify-shifts; upgrade the coordinator to use it");
     }
-}
-
-pub(crate) fn unsupported() -> Failure {
-    let message = "the coordinator does not support on-call rotations";
-    Failure::new(exit::FAILED, message, "upgrade the coordinator")
 }
 
 #[cfg(test)]

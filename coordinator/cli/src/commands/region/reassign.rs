@@ -71,11 +71,6 @@ async fn call(
                 "the configuration was changed concurrently; nothing was applied",
                 "run the command again",
             ),
-            Code::Unimplemented => Failure::new(
-                exit::FAILED,
-                "the coordinator does not support this command",
-                "upgrade the coordinator",
-            ),
             _ => status.into(),
         })
 }
