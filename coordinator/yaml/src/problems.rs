@@ -340,15 +340,9 @@ impl Object {
         let field = path.split_once("].").map_or("", |(_, field)| field);
         let below = |a: &str, b: &str| a == b || a.starts_with(&format!("{b}."));
         // The coordinator reports a misspelled type or schedule as missing.
-        let kind_missing = [
-            NEEDS_CHECK_TYPE,
-            NEEDS_CHANNEL_TYPE,
-            NEEDS_SCHEDULE,
-            // From coordinators before 0.2.0.
-            "needs a kind",
-        ]
-        .iter()
-        .any(|missing| message.contains(missing));
+        let kind_missing = [NEEDS_CHECK_TYPE, NEEDS_CHANNEL_TYPE, NEEDS_SCHEDULE]
+            .iter()
+            .any(|missing| message.contains(missing));
         self.invalid_paths
             .iter()
             .any(|invalid| below(field, invalid) || below(invalid, field) || kind_missing)

@@ -42,9 +42,7 @@ pub(super) fn hint(document: &Value, keyword: &str, secrets: &SentSecrets) -> St
 /// Extracts the suggested JSON assertion from a whitespace hint.
 #[must_use]
 pub fn suggested(hint: &str) -> Option<String> {
-    // Agents before 0.2.0 send `write` instead of `use`.
-    let found = hint.split_once("use --json '");
-    let (_, quoted) = found.or_else(|| hint.split_once("write --json '"))?;
+    let (_, quoted) = hint.split_once("use --json '")?;
     let (quoted, _) = quoted.rsplit_once("' instead")?;
     Some(quoted.replace(r"'\''", "'"))
 }
@@ -121,7 +119,5 @@ mod tests {
             None
         );
         assert_eq!(suggested("use --json"), None);
-        let of_older_agent = suggested("write --json '$.a == 1' instead");
-        assert_eq!(of_older_agent.as_deref(), Some("$.a == 1"));
     }
 }

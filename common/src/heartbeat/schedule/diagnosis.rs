@@ -62,9 +62,7 @@ impl Spelling {
     /// Parses the hint of a schedule error, so that it can be reformatted for a file or form.
     #[must_use]
     pub fn of_remedy(remedy: &str) -> Option<Self> {
-        // Coordinators before 0.2.0 start the remedy with `write`.
-        let flags = remedy.strip_prefix(Self::REMEDY);
-        Self::of_flags(flags.or_else(|| remedy.strip_prefix("write "))?)
+        Self::of_flags(remedy.strip_prefix(Self::REMEDY)?)
     }
 
     fn of_flags(flags: &str) -> Option<Self> {

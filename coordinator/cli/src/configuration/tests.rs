@@ -218,15 +218,12 @@ routes:
 fn cascading_errors_are_suppressed() {
     let mut read = texts(&[("a.yaml", "monitors:\n  - {name: api, htpp: {}}\n")]);
     assert_eq!(read.problems.lines().len(), 1);
-    // The second message is that of coordinators before 0.2.0.
-    for message in ["a monitor needs a check type", "a monitor needs a kind"] {
-        read.problems.add_from_coordinator(vec![v1::ConfigProblem {
-            field: "monitors[0].http".to_owned(),
-            message: message.to_owned(),
-            remedy: String::new(),
-        }]);
-        assert_eq!(read.problems.lines().len(), 1, "{message}");
-    }
+    read.problems.add_from_coordinator(vec![v1::ConfigProblem {
+        field: "monitors[0].http".to_owned(),
+        message: "a monitor needs a check type".to_owned(),
+        remedy: String::new(),
+    }]);
+    assert_eq!(read.problems.lines().len(), 1);
 }
 
 #[test]
