@@ -73,7 +73,7 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
         ("label=team%3Ddb", "--label team=db", 2),
         ("label=tier=1", "--label tier=1", 1),
         ("label=team=db&state=open", "--label team=db --open", 1),
-        ("only=open", "--status open,acknowledged", 2),
+        ("state=open", "--status open,acknowledged", 2),
         ("state=unacknowledged", "--status open", 1),
         ("state=Acknowledged", "--status acknowledged", 1),
         (

@@ -49,11 +49,7 @@ impl View {
                 reference => watched_name(ctx, reference),
             },
             label: params.label_text(),
-            // Earlier versions linked to `only=open`.
-            state: match word("state") {
-                state if state.is_empty() && word("only") == "open" => "open".to_owned(),
-                state => state,
-            },
+            state: word("state"),
             // Dates override the period.
             period: match since.is_empty() && until.is_empty() {
                 true => word("period"),
