@@ -75,11 +75,7 @@ impl ProjectFleet<'_> {
     ) -> Result<ApiTokenRecord, Failure> {
         let now = self.context.clock.now();
         let all = self.directory.read().api_tokens();
-        let mut record = find(&all, reference, now).or_else(|error| match reference {
-            // Scripts may use the label that the first token had in earlier releases.
-            "context.toml" => find(&all, "local-admin", now),
-            _ => Err(error),
-        })?;
+        let mut record = find(&all, reference, now)?;
         if record.revoked_at.is_some() {
             return Ok(record);
         }
