@@ -312,17 +312,6 @@ impl<M: FromFlags> Flags<M> {
         self.matches.get_one::<String>(id).map(String::as_str)
     }
 
-    /// A copy without the string flag `id`.
-    pub(crate) fn without(&self, id: &str) -> Self {
-        let mut matches = self.matches.clone();
-        let _ = matches.remove_many::<String>(id);
-        Self {
-            matches,
-            steps: OnceLock::new(),
-            message: PhantomData,
-        }
-    }
-
     /// The type flag, such as `--tcp`, if one was specified.
     pub(crate) fn kind(&self) -> Option<&'static Flag> {
         let mut specified = flags::<M>().filter(|(_, flag)| self.has(flag.id()));

@@ -203,15 +203,7 @@ async fn test(args: &TestArgs, client: &Client, format: Format) -> Result<u8, Fa
 }
 
 async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    // The first release accepted `--secret` for every channel type, although only webhooks use it.
-    // clap requires `--webhook` only if no other type is specified.
-    let mut parsed = match args.flags.has("webhook") {
-        true => args.flags.read(Default::default(), EmptyText::Kept),
-        false => args
-            .flags
-            .without("secret")
-            .read(Default::default(), EmptyText::Kept),
-    };
+    let mut parsed = args.flags.read(Default::default(), EmptyText::Kept);
     args.flags.reject_empty(&REPORT, &mut parsed.errors);
     let channel = v1::Channel {
         name: args.name.clone(),
@@ -238,9 +230,6 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     output::note(&usage);
     args.flags.warn_of_empty_values();
     rotation::warn_if_ignored(&args.flags, &created);
-    if args.flags.has("secret") && !args.flags.has("webhook") {
-        output::note("warning: ignored --secret, which applies only to --webhook");
-    }
     Ok(exit::DONE)
 }
 

@@ -134,11 +134,17 @@ fn concurrent_additions_keep_each_other_and_the_stored_secret() {
 fn empty_and_repeated_flags_are_rejected_or_reported() {
     let (up, target) = (Up::start(&Options::new()), Target::start());
     let (cli, url) = (up.cli(), target.url());
+    let rejected = run(
+        &cli,
+        &format!("channel add one --slack {url} --secret x"),
+        2,
+    );
+    assert!(
+        rejected.err.contains("applies only to --webhook"),
+        "{rejected:#?}"
+    );
+    run(&cli, &format!("channel add one --slack {url}"), 0);
     for (line, flag) in [
-        (
-            format!("channel add one --slack {url} --secret x"),
-            "--secret",
-        ),
         (
             format!("monitor add web --http {url} --bearer ''"),
             "--bearer",
