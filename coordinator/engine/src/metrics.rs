@@ -27,7 +27,7 @@ mod http;
 mod mailings;
 mod snapshot;
 
-pub use heartbeats::{Heartbeats, PingCounters, PingLabel};
+pub use heartbeats::{Heartbeats, PingCounters};
 pub use http::HttpMetrics;
 use mailings::MailingMetrics;
 pub(crate) use snapshot::Snapshot;

@@ -116,7 +116,7 @@ impl<'a> StallDetector<'a> {
         self.report.spawn(async move {
             engine.record_outage(outage).await?;
             reset_marker.await;
-            engine.report_outage_when_settled(recovery).await
+            engine.report_outage(recovery).await
         });
     }
 }

@@ -14,7 +14,7 @@ use vigilmon_common::id::{
     StatusPageId, TokenId,
 };
 use vigilmon_common::incident::{AgentEvidence, Incident, VoteState};
-use vigilmon_common::monitor::{self, CompactMonitor, Kind};
+use vigilmon_common::monitor::{self, CompactMonitor};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route, check_fallback};
 use vigilmon_common::notify::route::RouteNames;
@@ -491,12 +491,6 @@ impl Directory {
         set.unwrap_or_else(|| region.display_name())
     }
 
-    /// Like `find_agent`, but returns `None` instead of an error.
-    #[must_use]
-    pub fn agent(&self, reference: &str) -> Option<&AgentView> {
-        self.find_agent(reference).ok()
-    }
-
     /// Finds an agent by ID, name or ID prefix. Among agents with the same name, revoked ones yield
     /// to the others.
     ///
@@ -603,15 +597,11 @@ impl Directory {
         regions
     }
 
-    /// A connected agent in the region that can run this check.
+    /// A connected agent in the region that can run a check. `missing` returns a required capability
+    /// that is not among those of an agent.
     ///
     /// # Errors
     /// No agent is connected, or all connected agents lack a required capability.
-    pub fn agent_for(&self, region: &Region, kind: &Kind) -> Result<&AgentView, Reason> {
-        self.capable_agent(region, |has| kind.lacks(has))
-    }
-
-    /// Like [`Self::agent_for`], given the function that finds a capability that an agent lacks.
     pub(crate) fn capable_agent(
         &self,
         region: &Region,

@@ -19,7 +19,7 @@ pub struct Heartbeats {
 
 /// Labels of `vigilmon_heartbeat_pings_total`.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
-pub struct PingLabel {
+struct PingLabel {
     pub result: &'static str,
 }
 

@@ -12,15 +12,7 @@ use vigilmon_store::State;
 use super::{AgentView, Directory, Index};
 
 impl Directory {
-    /// The directory of the `default` project. No agent has a session yet.
-    #[must_use]
-    pub fn load(state: &State, now: Time) -> Self {
-        let monitors = state.monitors.values().map(CompactMonitor::shared);
-        let mut all = Self::load_all(state, monitors, &Index::default(), now);
-        all.remove(&ProjectId::DEFAULT).unwrap_or_default()
-    }
-
-    /// Uses `monitors` in place of those in `state`.
+    /// Uses `monitors` in place of those in `state`. No agent has a session yet.
     pub(crate) fn load_all(
         state: &State,
         monitors: impl Iterator<Item = Arc<CompactMonitor>>,

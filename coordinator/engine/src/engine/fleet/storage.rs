@@ -13,10 +13,9 @@ use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::{Author, Resolution};
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::storage::disk::Level;
 use vigilmon_common::storage::outage::{self, Outage, Recovery, Report};
-use vigilmon_common::storage::{Snapshot, disk, lost_commits};
+use vigilmon_common::storage::{Snapshot, lost_commits};
 use vigilmon_common::time::Time;
 use vigilmon_store::{Change, HistoryNo};
 
@@ -54,16 +53,6 @@ impl Handle {
         }
     }
 
-    /// Opens the low disk space incident with this summary, or resolves it if there is none.
-    pub async fn set_low_disk(&self, summary: Option<String>) -> Result<(), CommandError> {
-        self.set_stage(Stage {
-            code: ReasonCode::StoreFailing,
-            about: disk::ABOUT.to_owned(),
-            level: summary.map_or(Level::Sufficient, Level::Low),
-        })
-        .await
-    }
-
     /// Opens, updates or resolves the incident of a stage.
     pub async fn set_stage(&self, stage: Stage) -> Result<(), CommandError> {
         self.fleet(move |fleet| Box::pin(fleet.set_stage(stage)))
@@ -84,16 +73,6 @@ impl Handle {
             .await
     }
 
-    /// If an outage incident is open, waits for the results that agents have buffered, then
-    /// resolves the incident with a list of the monitors that failed.
-    pub async fn report_outage(&self) -> anyhow::Result<()> {
-        let (_, recovery) = watch::channel(Recovery {
-            resumed_at: self.clock().now(),
-            is_settled: true,
-        });
-        self.report_outage_when_settled(recovery).await
-    }
-
     /// The outage whose incident is stored and open.
     #[must_use]
     pub fn open_outage(&self) -> Option<Outage> {
@@ -109,12 +88,10 @@ impl Handle {
             .is_some_and(|it| !it.is_open())
     }
 
-    /// Like [`Self::report_outage`], but delays the resolution. It reads the results in the meantime,
-    /// before they are compacted.
-    pub async fn report_outage_when_settled(
-        &self,
-        recovery: watch::Receiver<Recovery>,
-    ) -> anyhow::Result<()> {
+    /// If an outage incident is open, waits for the results that agents have buffered, then
+    /// resolves the incident with a list of the monitors that failed. The resolution also waits until
+    /// `recovery` is settled. The results are read in the meantime, before they are compacted.
+    pub async fn report_outage(&self, recovery: watch::Receiver<Recovery>) -> anyhow::Result<()> {
         let Some(Outage { since, .. }) = self.open_outage() else {
             return Ok(());
         };
