@@ -199,7 +199,7 @@ impl OutageAlert {
         let clock = Arc::clone(&self.process.clock);
         self.sending.spawn(async move {
             senders
-                .send_unstored_while(&is_current, &entries, &routing, &clock, limit)
+                .send_unstored(&is_current, &entries, &routing, &clock, limit)
                 .await;
         })
     }

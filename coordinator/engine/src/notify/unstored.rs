@@ -20,20 +20,9 @@ use super::attempt::{Attempt, Senders, Untrusted};
 impl Senders {
     /// Sends all entries concurrently, copies those that fail to their fallback channels, and retries
     /// temporary failures until `limit` has passed. Failures are only logged.
+    ///
+    /// An attempt that is due waits until `is_current` is true.
     pub async fn send_unstored(
-        &self,
-        entries: &[OutboxEntry],
-        routing: &Routing,
-        clock: &SharedClock,
-        limit: Duration,
-    ) {
-        let (_, always) = watch::channel(true);
-        self.send_unstored_while(&always, entries, routing, clock, limit)
-            .await;
-    }
-
-    /// Like [`Self::send_unstored`], but an attempt that is due waits until `is_current` is true.
-    pub async fn send_unstored_while(
         &self,
         is_current: &watch::Receiver<bool>,
         entries: &[OutboxEntry],

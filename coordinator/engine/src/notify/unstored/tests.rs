@@ -68,8 +68,9 @@ impl Fixture {
 
     async fn send(&self, limit: Duration) {
         let (entries, clock) = (self.entries(), SystemClock::shared());
+        let (_, always) = watch::channel(true);
         self.senders
-            .send_unstored(&entries, &self.routing, &clock, limit)
+            .send_unstored(&always, &entries, &self.routing, &clock, limit)
             .await;
     }
 
@@ -221,7 +222,7 @@ async fn a_copy_waits_while_monitoring_works_and_is_sent_after_a_relapse() {
     let (entries, clock) = (fixture.entries(), SystemClock::shared());
     let (is_stopped, is_current) = watch::channel(false);
     let (senders, routing) = (&fixture.senders, &fixture.routing);
-    let send = senders.send_unstored_while(&is_current, &entries, routing, &clock, LIMIT);
+    let send = senders.send_unstored(&is_current, &entries, routing, &clock, LIMIT);
     let mut send = std::pin::pin!(send);
     assert!(timeout(LIMIT * 3 / 4, &mut send).await.is_err());
     assert!(fixture.copies().is_empty());
