@@ -13,6 +13,7 @@ use vigilmon_common::incident::Scope;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Step};
 use vigilmon_common::session::admission::Fences;
+use vigilmon_common::storage::retention::Retention;
 use vigilmon_engine::engine::{self, Handle, IntakeStatus, ToAgent};
 use vigilmon_engine::metrics::Metrics;
 use vigilmon_runtime::supervisor::Supervisor;
@@ -66,9 +67,11 @@ impl Coordinator {
         let built_in = (0..sim.world.regions.len())
             .filter(|&it| sim.world.is_built_in(it) && !sim.has(Defect::BuiltInRegionsUnknown))
             .map(|it| sim.world.regions[it].clone());
+        let (built_in, retention) = (built_in.collect(), Retention::default());
+        let loaded = options.stores.state.load_compact().await.unwrap();
         let coordinator = Arc::new(Self {
             sim: sim.clone(),
-            engine: engine::start_with_built_in(options, constants, built_in.collect(), &tasks)
+            engine: engine::start(loaded, options, constants, built_in, retention, &tasks)
                 .await
                 .unwrap(),
             state,

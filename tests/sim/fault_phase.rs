@@ -119,7 +119,7 @@ pub(crate) async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
                 .ok()?;
         }
         Kind::Remove { monitor } => engine()?
-            .remove_monitor(operator(), &format!("m{monitor}"), None)
+            .remove_monitor(operator(), &format!("m{monitor}"), None, Vec::new())
             .await
             .ok()?,
         Kind::AgentRevoked { agent } => {

@@ -88,7 +88,10 @@ pub(crate) async fn serve(
         Some(from_engine) => (engine.snapshot(id).await.ok()?, from_engine),
         None => {
             let (sender, from_engine) = mpsc::channel(SESSION_QUEUE);
-            (engine.connect(arrival, sender).await.ok()?, from_engine)
+            (
+                engine.connect(arrival, None, sender).await.ok()?,
+                from_engine,
+            )
         }
     };
     sim.record().connected(sim, agent, id, session_id);

@@ -53,29 +53,26 @@ mod uptime;
 
 pub use command::{Actor, Arrival, CommandError, Object, check_etag};
 pub use configuration::{
-    CompactConfiguration, CompactPlan, Configuration, DesiredConfiguration, DesiredMonitors,
-    MonitorOutline, Plan, PlanExtras, Save, WantedChannel, WantedRegion,
+    CompactConfiguration, CompactPlan, DesiredConfiguration, DesiredMonitors, MonitorOutline,
+    PlanExtras, Save, WantedChannel, WantedRegion,
 };
 pub use context::{NoopNotifier, Notifier};
 pub use directory::{
     AgentState, AgentView, CREATED_BY, Catalog, CatalogEntry, Directory, Key, Labeled, PingTarget,
-    PublicPage, RegionCount, SharedDirectory, SlugRefusal, alphabetical, contains_folded,
+    PublicPage, RegionCount, SlugRefusal, alphabetical, contains_folded,
 };
 pub use dispatch::{SESSION_QUEUE, ToAgent};
 pub use events::{WatchError, Watcher};
-pub use fleet::{
-    CREATED_BY_SLUG_MAX, NewApiToken, NewInvitation, OVERLAP_DEFAULT, OVERLAP_MAX, RegionSettings,
-};
+pub use fleet::{CREATED_BY_SLUG_MAX, NewApiToken, NewInvitation, OVERLAP_MAX, RegionSettings};
 pub use handle::{
     AlertingFault, BlockedChannel, CheckRow, CheckTarget, HandedOver, Handle, IncidentPlace,
     Measured, MonitorHistory, ProjectSummary, SimulationPermit, UptimeLately, Watched,
 };
-pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};
-pub use incidents::SharedIncidents;
+pub use heartbeats::{InFlightPing, IntakeStatus, PingRefusal, PingRequest};
 pub use incoming::IncomingError;
 pub(crate) use mailings::{EmailResult, SubscriberEmail};
 pub use mailings::{MailingStatus, StalledPage};
-pub use start::{Options, start, start_from, start_with, start_with_built_in};
+pub use start::{Options, start};
 pub use statuses::{HeartbeatStatuses, MonitorReadings, MonitorStatuses, StatusCache};
 pub use trust::{StreamPermit, Throttled};
 pub use vigilmon_common::status_page::PageEntryStatus;

@@ -109,7 +109,7 @@ impl Term {
             false => Vec::new(),
         };
         let engine =
-            engine::start_from(loaded, engine, constants, built_in, retention, &self.core).await?;
+            engine::start(loaded, engine, constants, built_in, retention, &self.core).await?;
         // Any project can take a free region ID, which must not prevent a start or a failover.
         let is_available = |region: &Region| {
             let is_foreign = engine.is_foreign_region(region);

@@ -19,6 +19,7 @@ use vigilmon_web::hosts::Hosts;
 use vigilmon_web::status;
 
 use crate::fast_clock::FastClock;
+use crate::grpc::tests::fixture::start_engine;
 use crate::http::{HttpServer, Pings, PublicPages, Routes, serve};
 
 /// Low, so that tests with many clients reach it.
@@ -87,9 +88,7 @@ impl Fixture {
             bodies_max: vigilmon_common::heartbeat::BODIES_TOTAL_MAX,
             intake: engine::IntakeStatus::default(),
         };
-        let engine = engine::start(options, &tasks)
-            .await
-            .expect("the engine starts with in-memory stores");
+        let engine = start_engine(options, &tasks).await;
         let key = SecretKey::from_bytes(&[7; 32]);
         let listener = TcpListener::bind("127.0.0.1:0")
             .await
@@ -147,7 +146,7 @@ impl Fixture {
         let id = heartbeat.expect("the draft is valid").id;
         // Pages omit a heartbeat until its owner has published its first status.
         let published = async {
-            while self.engine.standing(&[id])[0].is_none() {
+            while self.engine.entry_statuses(&[id])[0].is_none() {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
         };

@@ -124,7 +124,7 @@ pub(crate) async fn audit_uptime(sim: &Sim) {
         from: BEGIN,
         to: sim.wall(),
     };
-    for watched in coordinator.engine.all_watched() {
+    for watched in coordinator.engine.watched_after("", usize::MAX) {
         let node = sim.world.node(watched.id);
         let maintenance = sim.record().maintenance(node);
         let down = sim.record().downtime(sim, node);

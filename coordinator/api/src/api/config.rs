@@ -123,7 +123,7 @@ async fn plan_and_apply(
     };
     let growth = RegionGrowth::of(&plan);
     if !is_dry_run {
-        ctx.apply_compact(plan, planned.extras).await?;
+        ctx.apply(plan, planned.extras).await?;
     }
     growth.warn(ctx, &mut response.steps, !is_dry_run);
     Ok(response)
@@ -446,7 +446,7 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
             outlines,
             draft: Box::new(draft),
         };
-        let mut plan = ctx.plan_with(&current, &desired, &monitors, &extras, problems, &|| {
+        let mut plan = ctx.plan(&current, &desired, &monitors, &extras, problems, &|| {
             token::for_pings(ctx.secret_key()).1
         });
         drop((desired, monitors));

@@ -88,7 +88,7 @@ pub(crate) async fn create_region(
         display_name: Some(shown),
         private: Some(request.private),
     };
-    let created = ctx.create_region_with(region, settings).await?;
+    let created = ctx.create_region(region, settings).await?;
     Ok(region_to_wire(&ctx.directory(), &created))
 }
 
@@ -186,7 +186,7 @@ pub async fn revoke_agent_token(
     if reference.parse::<TokenId>().is_err() {
         return Err(error::not_found(Object::AgentToken, &reference));
     }
-    let (record, disconnected) = ctx.revoke_agent_token_with_names(&reference).await?;
+    let (record, disconnected) = ctx.revoke_agent_token(&reference).await?;
     Ok(v1::AgentToken {
         warning: vacancy_warning(ctx, &record.region),
         disconnected_agents: disconnected.iter().map(ToString::to_string).collect(),

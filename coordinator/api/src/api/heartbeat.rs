@@ -112,7 +112,7 @@ pub async fn update(ctx: &Editor, request: v1::UpdateHeartbeatRequest) -> Result
     let edit =
         move |spec: &HeartbeatSpec| edited_draft(&editor, &former, spec, &input, &mask, problems);
     let heartbeat = ctx
-        .change_heartbeat(&id, version, edit, paused, token)
+        .update_heartbeat(&id, version, edit, paused, token)
         .await?;
     let mut wire = after_change(ctx, Some(&stored), &heartbeat).await;
     let former = slug(stored.spec.name.as_str());
@@ -140,7 +140,7 @@ pub async fn validate_update(ctx: &Editor, request: v1::UpdateHeartbeatRequest) 
 pub async fn delete(ctx: &Editor, request: v1::DeleteHeartbeatRequest) -> Result<()> {
     find(ctx, &request.r#ref)?;
     let version = etag(&request.etag);
-    ctx.prune_heartbeat(&request.r#ref, version, request.prune_labels)
+    ctx.remove_heartbeat(&request.r#ref, version, request.prune_labels)
         .await
 }
 

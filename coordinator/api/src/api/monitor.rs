@@ -139,7 +139,7 @@ pub async fn validate_update(ctx: &Editor, request: v1::UpdateMonitorRequest) ->
 pub async fn delete(ctx: &Editor, request: v1::DeleteMonitorRequest) -> Result<()> {
     find(ctx, &request.r#ref)?;
     let version = etag(&request.etag);
-    ctx.prune_monitor(&request.r#ref, version, request.prune_labels)
+    ctx.remove_monitor(&request.r#ref, version, request.prune_labels)
         .await
 }
 

@@ -52,9 +52,7 @@ pub(crate) async fn get(ctx: &Viewer, request: v1::GetStatusPageRequest) -> Resu
 
 pub async fn create(ctx: &Editor, request: v1::CreateStatusPageRequest) -> Result<v1::StatusPage> {
     let (draft, response_times) = new_draft(ctx, request).await?;
-    let created = ctx
-        .save_status_page_with(draft, response_times, None)
-        .await?;
+    let created = ctx.save_status_page(draft, response_times, None).await?;
     Ok(to_wire(ctx, &created))
 }
 
@@ -73,7 +71,7 @@ pub async fn update(ctx: &Editor, request: v1::UpdateStatusPageRequest) -> Resul
         let version = expected_version.unwrap_or(stored.page.version);
         let replaces = Some((stored.page.id, Some(version)));
         let (draft, response_times) = edited_draft(ctx, &stored.page, &request).await?;
-        let saved = ctx.save_status_page_with(draft, response_times, replaces);
+        let saved = ctx.save_status_page(draft, response_times, replaces);
         attempts_left -= 1;
         match saved.await {
             Err(ApiError::Conflict { .. }) if expected_version.is_none() && attempts_left > 0 => {}

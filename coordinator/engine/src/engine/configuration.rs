@@ -34,12 +34,10 @@ use super::directory::Directory;
 mod extras;
 mod objectives;
 mod plan;
-mod released;
 
 pub use extras::PlanExtras;
 pub use plan::{CompactPlan, Save};
 pub(crate) use plan::{PlanInput, plan};
-pub use released::{Configuration, Plan};
 
 /// A snapshot that shares its monitors with the directory.
 pub type CompactConfiguration = ConfigurationOf<CompactMonitor>;
@@ -93,12 +91,6 @@ impl Default for CompactConfiguration {
 }
 
 impl<M> ConfigurationOf<M> {
-    #[must_use]
-    pub fn channel_named(&self, name: &str) -> Option<&Channel> {
-        let name = Name::parse(name).ok()?;
-        self.channels.values().find(|c| c.name == name)
-    }
-
     /// Whether a monitor or heartbeat has this name.
     #[must_use]
     pub fn is_watched(&self, name: &Name) -> bool {
@@ -193,12 +185,6 @@ impl CompactConfiguration {
         }
     }
 
-    /// The unrouted monitors and heartbeats, for which no channel is notified.
-    #[must_use]
-    pub fn unheard(&self) -> Unrouted {
-        unheard::unheard(self.watched(), &self.routing())
-    }
-
     /// The monitors and heartbeats that become unrouted in `after`.
     #[must_use]
     pub fn silenced_by(&self, after: &Self) -> Unrouted {
@@ -282,7 +268,7 @@ impl CompactConfiguration {
 }
 
 /// The desired configuration: complete objects, identified by name. Unlisted objects are kept
-/// unless `prune` matches them.
+/// unless `prune` matches them. The monitors are in [`DesiredMonitors`].
 #[derive(Debug, Default)]
 pub struct DesiredConfiguration {
     pub regions: Vec<WantedRegion>,
@@ -294,8 +280,6 @@ pub struct DesiredConfiguration {
     /// The setting of the rotations that specify it. The others keep theirs.
     pub notify_shifts: BTreeMap<Name, bool>,
     pub routes: Vec<RouteDraft>,
-    /// Monitors. One without `depends_on` keeps its stored parents.
-    pub monitors: Vec<MonitorDraft>,
     /// Heartbeats. One without `depends_on` keeps its stored parents.
     pub heartbeats: Vec<HeartbeatDraft>,
     /// The paused state of the monitors and heartbeats that specify one. The others keep theirs.
@@ -310,21 +294,12 @@ pub struct DesiredConfiguration {
     pub prune: Option<BTreeMap<String, String>>,
 }
 
-/// The desired monitors, in place of [`DesiredConfiguration::monitors`]. Their drafts would take more memory than
-/// the monitors, so each is created only while it is validated.
+/// The desired monitors. One without `depends_on` keeps its stored parents. Their drafts would take
+/// more memory than the monitors, so each is created only while it is validated.
 pub struct DesiredMonitors<'a> {
     pub outlines: Vec<MonitorOutline>,
     /// Creates the draft with this index.
     pub draft: Box<dyn Fn(usize) -> MonitorDraft + 'a>,
-}
-
-impl<'a> DesiredMonitors<'a> {
-    pub(crate) fn of(drafts: &'a [MonitorDraft]) -> Self {
-        Self {
-            outlines: drafts.iter().map(MonitorOutline::of).collect(),
-            draft: Box::new(|index| drafts[index].clone()),
-        }
-    }
 }
 
 /// The fields of a draft that relate it to other monitors and heartbeats.

@@ -83,7 +83,7 @@ pub use api_tokens::NewApiToken;
 pub(crate) use apply::plan_changes;
 pub(crate) use health::stored_quarantines;
 pub use heartbeats::CREATED_BY_SLUG_MAX;
-pub use ping_urls::{OVERLAP_DEFAULT, OVERLAP_MAX};
+pub use ping_urls::OVERLAP_MAX;
 pub use regions::RegionSettings;
 pub(crate) use resend::Repair;
 

@@ -493,13 +493,10 @@ fleet_commands! {
         = update_monitor(&by, &reference, etag, edit, paused), cloning reference;
 
     /// Removes a monitor and resolves its open incident.
+    /// Its labels with one of the `keys` are recorded as the reason for pruning it.
     ///
     /// # Errors
     /// The monitor does not exist, or `etag` is set and stale.
-    pub fn remove_monitor(by: Actor, reference: &str, etag: Option<u64>) -> ()
-        = remove_monitor(&by, &reference, etag, &[]), cloning reference;
-
-    /// Like [`Self::remove_monitor`]. It counts as pruned by its labels with one of the `keys`.
-    pub fn prune_monitor(by: Actor, reference: &str, etag: Option<u64>, keys: Vec<String>) -> ()
+    pub fn remove_monitor(by: Actor, reference: &str, etag: Option<u64>, keys: Vec<String>) -> ()
         = remove_monitor(&by, &reference, etag, &keys), cloning reference;
 }

@@ -27,7 +27,7 @@ use tokio::sync::mpsc;
 
 pub use in_flight::InFlightPing;
 pub(crate) use in_flight::InFlightPings;
-pub use intake::{IntakeStatus, LimitReached};
+pub use intake::IntakeStatus;
 pub(crate) use message::{HeartbeatMessage, PingMessage};
 pub use message::{PingRefusal, PingRequest};
 pub(crate) use owner::Owner;

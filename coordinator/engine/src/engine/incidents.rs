@@ -48,20 +48,13 @@ impl Tables {
 
 impl SharedIncidents {
     #[must_use]
-    pub fn load(incidents: &BTreeMap<IncidentId, Incident>) -> Self {
-        let shared = Self::default();
-        incidents.values().for_each(|it| shared.put(it.clone()));
-        shared
-    }
-
-    #[must_use]
-    pub fn get(&self, id: IncidentId) -> Option<Arc<Incident>> {
+    pub(crate) fn get(&self, id: IncidentId) -> Option<Arc<Incident>> {
         self.read().by_id.get(&id).cloned()
     }
 
     /// All cached incidents, newest first.
     #[must_use]
-    pub fn all(&self) -> Vec<Arc<Incident>> {
+    pub(crate) fn all(&self) -> Vec<Arc<Incident>> {
         self.read().all.values().rev().cloned().collect()
     }
 

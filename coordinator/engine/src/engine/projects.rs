@@ -141,7 +141,7 @@ impl Projects {
         now: Time,
     ) -> Self {
         let index = Index::default();
-        let mut directories = Directory::load_all(state, monitors.into_iter(), &index, now);
+        let mut directories = Directory::load(state, monitors.into_iter(), &index, now);
         for channel in state.channels.values() {
             if let Some(directory) = directories.get_mut(&channel.project) {
                 directory.set_report(channel.id, reports.remove(&channel.id));

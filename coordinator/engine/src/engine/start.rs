@@ -69,43 +69,11 @@ pub struct Options {
     pub bodies_max: u64,
 }
 
-/// Loads the state, spawns the owners under `tasks`, and replays unapplied inputs.
-pub async fn start(options: Options, tasks: &Supervisor) -> anyhow::Result<Handle> {
-    start_with(options, Constants::default(), tasks).await
-}
-
-/// Like `start`, with custom constants.
-pub async fn start_with(
-    options: Options,
-    constants: Constants,
-    tasks: &Supervisor,
-) -> anyhow::Result<Handle> {
-    start_with_built_in(options, constants, Vec::new(), tasks).await
-}
-
-/// Like `start_with`, with the regions whose agents run in this process.
-pub async fn start_with_built_in(
-    options: Options,
-    constants: Constants,
-    built_in: Vec<Region>,
-    tasks: &Supervisor,
-) -> anyhow::Result<Handle> {
-    let loaded = options.stores.state.load_compact().await?;
-    start_from(
-        loaded,
-        options,
-        constants,
-        built_in,
-        Retention::default(),
-        tasks,
-    )
-    .await
-}
-
-/// Like [`start_with_built_in`], for a caller that has already loaded the state.
+/// Spawns the owners of the `loaded` state under `tasks`, and replays unapplied inputs. `built_in`
+/// has the regions whose agents run in this process.
 ///
 /// The future is boxed, so that the owner tasks are compiled in this crate and not in the caller's.
-pub fn start_from(
+pub fn start(
     loaded: Loaded,
     options: Options,
     constants: Constants,

@@ -9,14 +9,18 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
+use vigilmon_common::decide::Constants;
 use vigilmon_common::heartbeat::{
     BODIES_TOTAL_MAX, FIRES_AFTER, HeartbeatDraft, HeartbeatStatus, Method, PingToken, Signal,
 };
 use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId};
 use vigilmon_common::incident::Incident;
+use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::row::{OutboxEntry, RowState};
+use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Clock;
 use vigilmon_runtime::supervisor::Supervisor;
@@ -27,8 +31,9 @@ use vigilmon_store::{
 
 use crate::engine::fleet::Failure;
 use crate::engine::{
-    self, Actor, CommandError, Handle, InFlightPing, IntakeStatus, Notifier, PingRefusal,
-    PingRequest, Waiting,
+    self, Actor, CommandError, DesiredConfiguration, DesiredMonitors, Handle, InFlightPing,
+    IntakeStatus, MonitorOutline, Notifier, PingRefusal, PingRequest, Waiting, WantedChannel,
+    WantedRegion,
 };
 use crate::metrics::Metrics;
 use crate::notify::Channels;
@@ -274,7 +279,11 @@ impl Fixture {
             intake,
             bodies_max,
         };
-        let engine = engine::start(options, &tasks).await.unwrap();
+        let loaded = options.stores.state.load_compact().await.unwrap();
+        let (constants, retention) = (Constants::default(), Retention::default());
+        let engine = engine::start(loaded, options, constants, Vec::new(), retention, &tasks)
+            .await
+            .unwrap();
         let fixture = Self {
             engine,
             clock,
@@ -542,5 +551,35 @@ pub(in crate::engine) fn request(signal: Signal) -> PingRequest {
         body: None,
         body_size: 0,
         message: None,
+    }
+}
+
+/// A desired configuration together with its monitors.
+#[derive(Default)]
+pub(in crate::engine) struct Desired {
+    pub(in crate::engine) regions: Vec<WantedRegion>,
+    pub(in crate::engine) channels: Vec<WantedChannel>,
+    pub(in crate::engine) routes: Vec<RouteDraft>,
+    pub(in crate::engine) monitors: Vec<MonitorDraft>,
+    pub(in crate::engine) heartbeats: Vec<HeartbeatDraft>,
+    pub(in crate::engine) prune: Option<BTreeMap<String, String>>,
+}
+
+impl Desired {
+    /// The two inputs of a plan.
+    pub(in crate::engine) fn split(&self) -> (DesiredConfiguration, DesiredMonitors<'_>) {
+        let configuration = DesiredConfiguration {
+            regions: self.regions.clone(),
+            channels: self.channels.clone(),
+            routes: self.routes.clone(),
+            heartbeats: self.heartbeats.clone(),
+            prune: self.prune.clone(),
+            ..DesiredConfiguration::default()
+        };
+        let monitors = DesiredMonitors {
+            outlines: self.monitors.iter().map(MonitorOutline::of).collect(),
+            draft: Box::new(move |index| self.monitors[index].clone()),
+        };
+        (configuration, monitors)
     }
 }

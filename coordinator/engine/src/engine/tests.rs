@@ -186,7 +186,7 @@ async fn connect_with(fixture: &Fixture, token: TokenId, region: Region, number:
     };
     let id = arrival.agent();
     let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
-    fixture.engine.connect(arrival, sender).await.unwrap();
+    fixture.engine.connect(arrival, None, sender).await.unwrap();
     Agent {
         id,
         token,

@@ -161,7 +161,7 @@ impl Session {
         let (to_session, from_engine) = mpsc::channel(SESSION_QUEUE);
         let access = service.access.for_token(token);
         let assignment = tokio::select! {
-            connected = access.connect_from(arrival, peer, to_session) => connected,
+            connected = access.connect(arrival, peer, to_session) => connected,
             () = out.closed() => {
                 drop(from_engine);
                 // The engine may already be opening the session.

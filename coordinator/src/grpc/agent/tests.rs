@@ -29,6 +29,7 @@ use vigilmon_runtime::clock::{SharedClock, SystemClock};
 use vigilmon_store::{ResultQuery, Stores, memory};
 
 use super::*;
+use crate::grpc::tests::fixture::start_engine;
 
 mod results;
 mod sessions;
@@ -79,7 +80,7 @@ impl Fixture {
             bodies_max: vigilmon_common::heartbeat::BODIES_TOTAL_MAX,
             intake: engine::IntakeStatus::default(),
         };
-        let engine = engine::start(options, &tasks).await.unwrap();
+        let engine = start_engine(options, &tasks).await;
         let servers = Supervisor::new(CancellationToken::new());
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();

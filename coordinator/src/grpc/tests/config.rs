@@ -167,7 +167,7 @@ async fn an_editor_can_apply_a_configuration_that_changes_no_region() {
     desired.monitors.push(monitor("news"));
     let denied = editor.apply(apply(desired)).await.unwrap_err();
     assert_eq!(denied.code(), Code::PermissionDenied);
-    let monitors = fixture.engine.configuration().monitors;
+    let monitors = fixture.engine.compact_configuration().monitors;
     assert_eq!(monitors.len(), 3, "a denied apply changes nothing");
     fixture.stop().await;
 }
@@ -213,7 +213,10 @@ async fn an_export_can_be_applied_when_a_status_page_has_nothing_left() {
     configuration.status_pages = vec![page("first", "api"), page("second", "web")];
     client.apply(apply(configuration)).await.unwrap();
     let actor = Actor::coordinator();
-    let removed = fixture.engine.remove_monitor(actor, "web", None).await;
+    let removed = fixture
+        .engine
+        .remove_monitor(actor, "web", None, Vec::new())
+        .await;
     removed.unwrap();
 
     let exported = exported(&mut client).await;

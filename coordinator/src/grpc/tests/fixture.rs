@@ -15,6 +15,7 @@ use tonic::{Request, Response, Status, Streaming, async_trait};
 use vigilmon_api::api::Gateway;
 use vigilmon_api::web_sessions::WebSessions;
 use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::decide::Constants;
 use vigilmon_common::id::{AgentId, BootId, Epoch, MonitorId, SessionId};
 use vigilmon_common::monitor::{CAPABILITIES, CheckHash};
 use vigilmon_common::name::{Name, Region};
@@ -22,6 +23,7 @@ use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::redact::Secret;
 use vigilmon_common::result::{CheckResult, Phases, Run};
 use vigilmon_common::session::messages::CheckNow;
+use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
 use vigilmon_engine::channels::Checker;
 use vigilmon_engine::engine;
@@ -71,9 +73,7 @@ impl Fixture {
             bodies_max: vigilmon_common::heartbeat::BODIES_TOTAL_MAX,
             intake: engine::IntakeStatus::default(),
         };
-        let engine = engine::start(options, &tasks)
-            .await
-            .expect("memory stores never fail");
+        let engine = start_engine(options, &tasks).await;
         let actor = Actor::coordinator();
         let created = engine
             .create_api_token(actor, NewApiToken::admin("tester"))
@@ -150,7 +150,7 @@ impl Fixture {
         };
         let id = arrival.agent();
         let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
-        self.engine.connect(arrival, sender).await.unwrap();
+        self.engine.connect(arrival, None, sender).await.unwrap();
         FakeAgent {
             id,
             region,
@@ -278,4 +278,18 @@ impl tonic::service::Interceptor for Bearer {
         request.metadata_mut().insert("authorization", value);
         Ok(request)
     }
+}
+
+/// Starts an engine with the default constants and retention, and without built-in regions.
+pub(crate) async fn start_engine(options: engine::Options, tasks: &Supervisor) -> engine::Handle {
+    let loaded = options
+        .stores
+        .state
+        .load_compact()
+        .await
+        .expect("the state loads");
+    let (constants, retention) = (Constants::default(), Retention::default());
+    engine::start(loaded, options, constants, Vec::new(), retention, tasks)
+        .await
+        .expect("the engine starts with in-memory stores")
 }

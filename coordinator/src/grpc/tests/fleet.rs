@@ -184,7 +184,7 @@ async fn doctor_warns_before_and_after_an_agent_token_expires() {
         session: SessionId::from_bytes([3; 16]),
     };
     let (sender, _inbox) = mpsc::channel(SESSION_QUEUE);
-    fixture.engine.connect(arrival, sender).await.unwrap();
+    fixture.engine.connect(arrival, None, sender).await.unwrap();
     let warnings = async || {
         let mut admin = AdminServiceClient::new(fixture.authorized());
         let response = admin.diagnose(v1::DiagnoseRequest::default()).await;

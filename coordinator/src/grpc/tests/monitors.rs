@@ -310,9 +310,15 @@ async fn the_counts_by_region_follow_every_change() {
     let (engine, by) = (&fixture.engine, Actor::coordinator);
     engine.pause_monitor(by(), "a", true).await.unwrap();
     assert_eq!(counts(), [(2, 1)]);
-    engine.remove_monitor(by(), "a", None).await.unwrap();
+    engine
+        .remove_monitor(by(), "a", None, Vec::new())
+        .await
+        .unwrap();
     assert_eq!(counts(), [(1, 1)]);
-    engine.remove_monitor(by(), "b", None).await.unwrap();
+    engine
+        .remove_monitor(by(), "b", None, Vec::new())
+        .await
+        .unwrap();
     assert_eq!(counts(), []);
     fixture.stop().await;
 }

@@ -109,7 +109,9 @@ async fn the_total_of_a_filtered_list_follows_changes_between_pages() {
     let web = async |token| monitors(&scene, team("web"), token, 0).await;
     assert_eq!(web("").await, ("a d".to_owned(), 4));
 
-    let removal = scene.engine.remove_monitor(Actor::coordinator(), "d", None);
+    let removal = scene
+        .engine
+        .remove_monitor(Actor::coordinator(), "d", None, Vec::new());
     removal.await.unwrap();
     assert_eq!(web("n:d").await, ("öl 支付".to_owned(), 3));
 
@@ -155,7 +157,7 @@ async fn heartbeats_are_paged_and_counted_without_the_monitors() {
     assert_eq!(list(team("web"), &[], "n:b-job").await, "c-job of 3");
     let removal = scene
         .engine
-        .remove_heartbeat(Actor::coordinator(), "b-job", None);
+        .remove_heartbeat(Actor::coordinator(), "b-job", None, Vec::new());
     removal.await.unwrap();
     assert_eq!(list(team("web"), &[], "n:b-job").await, "c-job of 2");
     scene.stop().await;

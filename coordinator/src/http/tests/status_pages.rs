@@ -28,7 +28,10 @@ async fn page(fixture: &Fixture, monitors: &[String], title: &str) -> StatusPage
         ..StatusPageDraft::default()
     };
     let actor = Actor::coordinator();
-    let saved = fixture.engine.save_status_page(actor, draft, None).await;
+    let saved = fixture
+        .engine
+        .save_status_page(actor, draft, None, None)
+        .await;
     saved.expect("the draft is valid")
 }
 
@@ -40,9 +43,15 @@ async fn internal_details_are_hidden_and_markup_is_escaped() {
     page(&fixture, &[entry], "<script>alert(1)</script>").await;
     let actor = Actor::coordinator();
     let text = "<img src=x onerror=alert(1)> see https://example.com/?a=1&b=\"2".to_owned();
-    let posted = fixture
-        .engine
-        .post(actor, "acme", PostStatus::Identified, text);
+    let posted = fixture.engine.publish_post(
+        actor,
+        "acme",
+        PostStatus::Identified,
+        PostDraft {
+            text,
+            ..PostDraft::default()
+        },
+    );
     posted.await.unwrap();
     for path in [
         "",
@@ -151,7 +160,10 @@ async fn a_page_survives_the_deletion_of_its_entries() {
     let shown = fixture.get("x", "/status/acme").await;
     assert!(shown.body.contains("import"));
     let actor = Actor::coordinator();
-    let removed = fixture.engine.remove_heartbeat(actor, "import", None).await;
+    let removed = fixture
+        .engine
+        .remove_heartbeat(actor, "import", None, Vec::new())
+        .await;
     removed.unwrap();
     let shown = fixture.get("x", "/status/acme").await;
     assert_eq!(shown.status, 200);
@@ -236,9 +248,15 @@ async fn a_live_stream_reports_posts_but_not_unrelated_changes() {
     assert_eq!(fixture.get("x", &ping).await.status, 200);
     let actor = Actor::coordinator();
     let text = "Slow since noon".to_owned();
-    let posted = fixture
-        .engine
-        .post(actor, "acme", PostStatus::Investigating, text);
+    let posted = fixture.engine.publish_post(
+        actor,
+        "acme",
+        PostStatus::Investigating,
+        PostDraft {
+            text,
+            ..PostDraft::default()
+        },
+    );
     posted.await.unwrap();
     let mut marks = Vec::new();
     let listening = async {
@@ -300,9 +318,15 @@ async fn the_headline_of_a_notice_names_no_entry() {
     tokio::time::timeout(TEST_TIMEOUT, is_named).await.unwrap();
 
     let (actor, text) = (Actor::coordinator(), "Mail is slow".to_owned());
-    let posted = fixture
-        .engine
-        .post(actor, "acme", PostStatus::Identified, text);
+    let posted = fixture.engine.publish_post(
+        actor,
+        "acme",
+        PostStatus::Identified,
+        PostDraft {
+            text,
+            ..PostDraft::default()
+        },
+    );
     posted.await.unwrap();
 
     let body = fixture.get("x", "/status/acme").await.body;
@@ -355,9 +379,15 @@ async fn feeds_and_badges_contain_only_valid_xml_characters() {
     fixture.heartbeat("import").await;
     page(&fixture, &["import=Job\u{ffff}".to_owned()], "Acme\u{ffff}").await;
     let (actor, text) = (Actor::coordinator(), "Down\u{fffe}".to_owned());
-    let posted = fixture
-        .engine
-        .post(actor, "acme", PostStatus::Identified, text);
+    let posted = fixture.engine.publish_post(
+        actor,
+        "acme",
+        PostStatus::Identified,
+        PostDraft {
+            text,
+            ..PostDraft::default()
+        },
+    );
     posted.await.unwrap();
     for (path, expected) in [
         ("feed.atom", "Acme\u{fffd}"),
@@ -502,7 +532,7 @@ async fn the_start_and_end_of_an_outage_are_separate_feed_entries_with_stable_id
         let existing = Some((saved.id, None));
         let renamed = fixture
             .engine
-            .save_status_page(Actor::coordinator(), draft, existing);
+            .save_status_page(Actor::coordinator(), draft, None, existing);
         renamed.await.unwrap();
         let entries = feed_entries(&fixture, "renamed", 2).await;
         assert_ne!(entries[0][1], entries[1][1]);

@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use vigilmon_common::sign_in::throttle::FAILURES_MAX;
+use vigilmon_common::status_page::notice::PostDraft;
 use vigilmon_common::status_page::{
     Language, PasswordHash, PostStatus, StatusPage, StatusPageDraft,
 };
@@ -64,7 +65,7 @@ async fn save(fixture: &Fixture, draft: StatusPageDraft) -> StatusPage {
     let existing = stored.map(|stored| (stored.page.id, None));
     let saved = fixture
         .engine
-        .save_status_page(Actor::coordinator(), draft, existing);
+        .save_status_page(Actor::coordinator(), draft, None, existing);
     saved.await.unwrap()
 }
 
@@ -410,9 +411,15 @@ async fn the_form_leads_to_the_requested_notice_and_hides_the_website() {
     };
     save(&fixture, linked).await;
     let (actor, text) = (Actor::coordinator(), "Slow".to_owned());
-    let posted = fixture
-        .engine
-        .post(actor, "acme", PostStatus::Identified, text);
+    let posted = fixture.engine.publish_post(
+        actor,
+        "acme",
+        PostStatus::Identified,
+        PostDraft {
+            text,
+            ..PostDraft::default()
+        },
+    );
     posted.await.unwrap();
     for (host, path, action) in [
         ("x", "/status/acme/notices/1", "../../acme/notices/1"),

@@ -35,7 +35,7 @@ impl AgentAccess {
     }
 
     delegate! {
-        pub async fn connect_from(
+        pub async fn connect(
             arrival: Arrival, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>
         ) -> Result<Snapshot, CommandError>;
         pub async fn disconnect(agent: AgentId, session: SessionId);

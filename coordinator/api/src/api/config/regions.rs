@@ -67,7 +67,7 @@ async fn plan_and_apply(
     }
     let growth = RegionGrowth::of(&plan);
     if !request.dry_run {
-        ctx.apply_compact(plan, Default::default()).await?;
+        ctx.apply(plan, Default::default()).await?;
     }
     growth.warn(ctx, &mut response.steps, !request.dry_run);
     Ok(response)

@@ -63,14 +63,14 @@ impl Admin {
     }
 
     commands! {
-        create_region_with(region: Region, settings: RegionSettings) -> RegionRecord;
+        create_region(region: Region, settings: RegionSettings) -> RegionRecord;
         change_region(region: Region, settings: RegionSettings) -> RegionRecord;
         remove_region(region: Region) -> ();
         revoke_agent(reference: &str) -> Box<AgentView>;
         create_agent_token_for(
             region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>
         ) -> (AgentTokenRecord, String);
-        revoke_agent_token_with_names(reference: &str) -> (AgentTokenRecord, Vec<Name>);
+        revoke_agent_token(reference: &str) -> (AgentTokenRecord, Vec<Name>);
         create_api_token(token: NewApiToken) -> (ApiTokenRecord, String);
         revoke_api_token(reference: &str) -> ApiTokenRecord;
         invite_member(invitation: NewInvitation) -> (String, Time);

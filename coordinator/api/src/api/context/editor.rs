@@ -68,7 +68,7 @@ impl Editor {
         pub(in crate::api) fn incoming_key() -> Option<IncomingKey>;
         pub(in crate::api) fn ping_token_holder(digest: &[u8; 32]) -> Result<Option<MonitorId>, Problem>;
         pub(in crate::api) fn monitor_quota_problems(count: usize) -> Problems;
-        pub(in crate::api) fn plan_with(
+        pub(in crate::api) fn plan(
             on: &CompactConfiguration, desired: &DesiredConfiguration, monitors: &DesiredMonitors<'_>,
             extras: &PlanExtras, problems: Problems, new_token: &dyn Fn() -> PingToken
         ) -> Result<CompactPlan, Problems>;
@@ -93,10 +93,10 @@ impl Editor {
             paused: Option<bool>
         ) -> Arc<Monitor>;
         pause_monitor(reference: &str, paused: bool) -> Arc<Monitor>;
-        prune_monitor(reference: &str, etag: Option<u64>, keys: Vec<String>) -> ();
+        remove_monitor(reference: &str, etag: Option<u64>, keys: Vec<String>) -> ();
 
         add_heartbeat(draft: HeartbeatDraft, token: PingToken, paused: bool) -> Arc<Heartbeat>;
-        change_heartbeat(
+        update_heartbeat(
             reference: &str,
             etag: Option<u64>,
             edit: impl FnOnce(&HeartbeatSpec) -> Result<HeartbeatDraft, Problems> + Send + 'static,
@@ -104,7 +104,7 @@ impl Editor {
             token: Option<PingToken>
         ) -> Arc<Heartbeat>;
         pause_heartbeat(reference: &str, paused: bool) -> Arc<Heartbeat>;
-        prune_heartbeat(reference: &str, etag: Option<u64>, keys: Vec<String>) -> ();
+        remove_heartbeat(reference: &str, etag: Option<u64>, keys: Vec<String>) -> ();
         rotate_ping_token(reference: &str, token: PingToken, overlap: Option<Duration>) -> Arc<Heartbeat>;
         first_ping_key(key: PingKeyRecord) -> PingKeyRecord;
         set_ping_key(key: PingKeyRecord) -> ();
@@ -135,7 +135,7 @@ impl Editor {
         update_silence(reference: String, edit: SilenceEdit) -> Silence;
         remove_silence(reference: String) -> Silence;
 
-        save_status_page_with(
+        save_status_page(
             draft: StatusPageDraft, response_times: Option<bool>, replaces: Option<(StatusPageId, Option<u64>)>
         ) -> StatusPage;
         remove_status_page(reference: &str, etag: Option<u64>) -> ();
@@ -145,6 +145,6 @@ impl Editor {
         add_subscribers(reference: &str, emails: BTreeSet<Email>) -> Added;
         remove_subscriber(reference: &str, email: Email) -> ();
 
-        apply_compact(plan: CompactPlan, extras: PlanExtras) -> ();
+        apply(plan: CompactPlan, extras: PlanExtras) -> ();
     }
 }

@@ -141,7 +141,7 @@ async fn status_page(demo: &Demo, entries: &[Entry]) -> Result<StatusPage, Comma
         };
         let response_times = Some(true);
         demo.engine
-            .save_status_page_with(Actor::coordinator(), draft, response_times, None)
+            .save_status_page(Actor::coordinator(), draft, response_times, None)
     };
     let [preferred, fallback] = STATUS_PAGE_NAMES;
     match create(preferred).await {

@@ -1,4 +1,4 @@
-//! The parts of a plan and of its input that the released types cannot hold.
+//! The inputs that both planning and applying need.
 
 use std::collections::{BTreeMap, BTreeSet};
 

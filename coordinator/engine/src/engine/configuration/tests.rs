@@ -8,7 +8,7 @@ use vigilmon_store::PendingId;
 
 use super::*;
 use crate::engine::configuration::plan::{PlanInput, plan};
-use crate::engine::testkit::{Fixture, by};
+use crate::engine::testkit::{Desired, Fixture, by};
 use crate::engine::trust::TargetPolicy;
 
 mod heartbeats;
@@ -63,11 +63,12 @@ fn new_token() -> PingToken {
 
 fn planned(
     current: &CompactConfiguration,
-    desired: &DesiredConfiguration,
+    desired: &Desired,
 ) -> Result<CompactPlan, vigilmon_common::problem::Problems> {
+    let (desired, monitors) = desired.split();
     let input = PlanInput {
         current,
-        monitors: &DesiredMonitors::of(&desired.monitors),
+        monitors: &monitors,
         extras: &PlanExtras::default(),
         is_foreign_token: &|_| false,
         addresses: TargetPolicy::of_default(None),
@@ -78,7 +79,7 @@ fn planned(
         project: &vigilmon_common::project::Project::default_project(),
         quota_problems: &|_| vigilmon_common::problem::Problems::none(),
     };
-    plan(&input, desired, vigilmon_common::problem::Problems::none())
+    plan(&input, &desired, vigilmon_common::problem::Problems::none())
 }
 
 fn fields(plan: Result<CompactPlan, vigilmon_common::problem::Problems>) -> Vec<String> {
@@ -94,7 +95,7 @@ fn fields(plan: Result<CompactPlan, vigilmon_common::problem::Problems>) -> Vec<
 fn new_objects_can_refer_to_each_other_in_any_order() {
     let mut api = monitor("api");
     api.notify = Some(vec!["second".to_owned()]);
-    let desired = DesiredConfiguration {
+    let desired = Desired {
         regions: vec![region("us-east")],
         channels: vec![mail("first", "second"), mail("second", "")],
         routes: vec![RouteDraft {
@@ -102,7 +103,7 @@ fn new_objects_can_refer_to_each_other_in_any_order() {
             ..route("all", "first")
         }],
         monitors: vec![api],
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     let plan = planned(&CompactConfiguration::default(), &desired).unwrap();
     assert_eq!(plan.monitors[0].now.spec.regions.len(), 1);
@@ -112,12 +113,12 @@ fn new_objects_can_refer_to_each_other_in_any_order() {
 
 #[test]
 fn objects_in_the_desired_state_are_unchanged() {
-    let desired = DesiredConfiguration {
+    let desired = Desired {
         regions: vec![region("us-east")],
         channels: vec![mail("first", "second"), mail("second", "")],
         routes: vec![route("all", "first")],
         monitors: vec![monitor("api"), monitor("web")],
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     let first = planned(&CompactConfiguration::default(), &desired).unwrap();
     let after = CompactConfiguration::default().with(&first);
@@ -130,10 +131,10 @@ fn objects_in_the_desired_state_are_unchanged() {
 fn an_omitted_field_is_reset_to_its_default() {
     let mut slow = monitor("api");
     slow.every = Some(Duration::from_secs(300));
-    let desired = |draft| DesiredConfiguration {
+    let desired = |draft| Desired {
         regions: vec![region("us-east")],
         monitors: vec![draft],
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     let first = planned(&CompactConfiguration::default(), &desired(slow)).unwrap();
     let after = CompactConfiguration::default().with(&first);
@@ -151,12 +152,12 @@ fn all_problems_are_reported_together() {
     let mut quorum = monitor("web");
     quorum.quorum = Some("9".to_owned());
     quorum.notify = Some(vec!["nobody".to_owned()]);
-    let desired = DesiredConfiguration {
+    let desired = Desired {
         regions: vec![region("us-east"), region("US EAST")],
         channels: vec![mail("a", "b"), mail("b", "a"), mail("c", "z")],
         routes: vec![route("all", "nowhere"), route("a/b", "a")],
         monitors: vec![monitor("api"), quorum, monitor("api")],
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     assert_eq!(
         fields(planned(&CompactConfiguration::default(), &desired)),
@@ -180,7 +181,7 @@ fn an_invalid_object_still_satisfies_references() {
     broken.every = Some(Duration::ZERO);
     let mut channel = mail("ops", "");
     channel.kind = None;
-    let desired = DesiredConfiguration {
+    let desired = Desired {
         regions: vec![region("us-east")],
         channels: vec![channel],
         routes: vec![RouteDraft {
@@ -188,14 +189,15 @@ fn an_invalid_object_still_satisfies_references() {
             ..route("all", "ops")
         }],
         monitors: vec![broken],
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     let mut problems = vigilmon_common::problem::Problems::none();
     problems.add("channels[0].webhook.url", "is no URL", "");
     let current = CompactConfiguration::default();
+    let (desired, monitors) = desired.split();
     let input = PlanInput {
         current: &current,
-        monitors: &DesiredMonitors::of(&desired.monitors),
+        monitors: &monitors,
         extras: &PlanExtras::default(),
         is_foreign_token: &|_| false,
         addresses: TargetPolicy::of_default(None),
@@ -217,7 +219,7 @@ fn only_objects_with_matching_labels_are_pruned() {
         draft.labels = Some(BTreeMap::from([("team".to_owned(), team.to_owned())]));
         draft
     };
-    let desired = DesiredConfiguration {
+    let desired = Desired {
         regions: vec![region("us-east")],
         monitors: vec![
             labelled("a", "web"),
@@ -225,15 +227,15 @@ fn only_objects_with_matching_labels_are_pruned() {
             labelled("c", "db"),
             monitor("d"),
         ],
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     let first = planned(&CompactConfiguration::default(), &desired).unwrap();
     let after = CompactConfiguration::default().with(&first);
     let prune = BTreeMap::from([("team".to_owned(), "web".to_owned())]);
-    let mut desired = DesiredConfiguration {
+    let mut desired = Desired {
         monitors: vec![labelled("b", "web")],
         prune: Some(prune),
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     let gone = planned(&after, &desired).unwrap().gone;
     assert_eq!(gone.len(), 1);
@@ -248,32 +250,32 @@ fn a_route_cannot_refer_to_a_pruned_monitor() {
     let mut old = monitor("old");
     let labels = BTreeMap::from([("team".to_owned(), "web".to_owned())]);
     old.labels = Some(labels.clone());
-    let desired = DesiredConfiguration {
+    let desired = Desired {
         regions: vec![region("us-east")],
         channels: vec![mail("ops", "")],
         monitors: vec![old],
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     let first = planned(&CompactConfiguration::default(), &desired).unwrap();
     let after = CompactConfiguration::default().with(&first);
-    let desired = DesiredConfiguration {
+    let desired = Desired {
         routes: vec![RouteDraft {
             monitors: vec!["old".to_owned()],
             ..route("all", "ops")
         }],
         prune: Some(labels),
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     assert_eq!(fields(planned(&after, &desired)), ["routes[0].monitor"]);
 }
 
 #[test]
 fn a_plan_lists_the_monitors_that_it_leaves_unrouted() {
-    let first = DesiredConfiguration {
+    let first = Desired {
         regions: vec![region("us-east")],
         channels: vec![mail("ops", "")],
         monitors: vec![monitor("api"), monitor("shop")],
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     let current = CompactConfiguration::default();
     let plan = planned(&current, &first).unwrap();
@@ -282,13 +284,13 @@ fn a_plan_lists_the_monitors_that_it_leaves_unrouted() {
         current.silenced_by(&after).names.is_empty(),
         "without routes, no monitor becomes unrouted"
     );
-    let narrow = DesiredConfiguration {
+    let narrow = Desired {
         routes: vec![RouteDraft {
             monitors: vec!["api".to_owned()],
             ..route("api", "ops")
         }],
         monitors: vec![monitor("web")],
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     let plan = planned(&after, &narrow).unwrap();
     let silenced = after.silenced_by(&after.with(&plan));
@@ -306,21 +308,26 @@ async fn a_plan_of_several_parts_is_one_commit_with_its_audit_entries_in_order()
     let fixture = Fixture::start().await;
     let engine = &fixture.engine;
     let names: Vec<String> = (0..700).map(|n| format!("m{n:03}")).collect();
-    let desired = DesiredConfiguration {
+    let desired = Desired {
         regions: vec![region("eu-west")],
         monitors: names.iter().map(|name| monitor(name)).collect(),
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
-    let plan_on = |current: &Configuration| {
+    let plan_on = |current: &CompactConfiguration| {
         let earlier = vigilmon_common::problem::Problems::none();
-        engine.plan(current, &desired, earlier, &new_token).unwrap()
+        let ((desired, monitors), extras) = (desired.split(), PlanExtras::default());
+        let plan = engine.plan(current, &desired, &monitors, &extras, earlier, &new_token);
+        plan.unwrap()
     };
-    let before = engine.configuration();
+    let before = engine.compact_configuration();
     let plan = plan_on(&before);
     let expected = before.with(&plan).monitors;
-    engine.apply(by(), plan).await.unwrap();
-    assert_eq!(engine.configuration().monitors, expected);
-    assert!(plan_on(&engine.configuration()).is_empty());
+    engine
+        .apply(by(), plan, PlanExtras::default())
+        .await
+        .unwrap();
+    assert_eq!(engine.compact_configuration().monitors, expected);
+    assert!(plan_on(&engine.compact_configuration()).is_empty());
 
     let end = (fixture.now() + Duration::from_secs(1), PendingId::START);
     let mut entries = fixture.stores.audit(end, 1000).await.unwrap();

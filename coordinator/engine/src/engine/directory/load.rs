@@ -12,8 +12,9 @@ use vigilmon_store::State;
 use super::{AgentView, Directory, Index};
 
 impl Directory {
-    /// Uses `monitors` in place of those in `state`. No agent has a session yet.
-    pub(crate) fn load_all(
+    /// The directory of each project, with `monitors` in place of those in `state`. No agent has a
+    /// session yet.
+    pub(crate) fn load(
         state: &State,
         monitors: impl Iterator<Item = Arc<CompactMonitor>>,
         index: &Index,

@@ -81,8 +81,9 @@ impl Fleet {
 }
 
 impl ProjectFleet<'_> {
-    /// Like [`Self::connect`], but skips an attempt that the agent gave up while it was queued.
-    pub(crate) async fn connect_if_waiting(
+    /// Opens the session of an agent in one of the project's own regions. Skips an attempt that the
+    /// agent abandoned while it was queued.
+    pub(crate) async fn connect(
         &mut self,
         arrival: Arrival,
         peer: Option<IpAddr>,
@@ -91,16 +92,6 @@ impl ProjectFleet<'_> {
         if sender.is_closed() {
             return Err(CommandError::Unavailable("the agent has disconnected".to_owned()).into());
         }
-        self.connect(arrival, peer, sender).await
-    }
-
-    /// Opens the session of an agent in one of the project's own regions.
-    pub(crate) async fn connect(
-        &mut self,
-        arrival: Arrival,
-        peer: Option<IpAddr>,
-        sender: mpsc::Sender<ToAgent>,
-    ) -> Result<Snapshot, Failure> {
         let now = self.context.clock.now();
         let agent = arrival.agent();
         let revoked = {

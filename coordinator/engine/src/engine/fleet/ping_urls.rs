@@ -14,7 +14,7 @@ use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError};
 
 /// How long a replaced ping token stays valid by default.
-pub const OVERLAP_DEFAULT: Duration = Duration::from_secs(24 * 3600);
+const OVERLAP_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 /// The maximum time for which a replaced ping token can stay valid.
 pub const OVERLAP_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 

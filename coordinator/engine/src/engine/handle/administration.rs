@@ -12,36 +12,6 @@ use crate::engine::directory::AgentView;
 use crate::engine::fleet::{NewApiToken, RegionSettings};
 
 impl Handle {
-    /// Revokes an agent token, which closes its agents' sessions and discards their votes.
-    ///
-    /// # Errors
-    /// There is no such token.
-    pub async fn revoke_agent_token(
-        &self,
-        by: Actor,
-        reference: &str,
-    ) -> Result<AgentTokenRecord, CommandError> {
-        let (record, _) = self.revoke_agent_token_with_names(by, reference).await?;
-        Ok(record)
-    }
-
-    /// Creates a region.
-    ///
-    /// # Errors
-    /// The region already exists.
-    pub async fn create_region(
-        &self,
-        by: Actor,
-        region: Region,
-        display_name: Option<String>,
-    ) -> Result<RegionRecord, CommandError> {
-        let settings = RegionSettings {
-            display_name: Some(display_name),
-            private: None,
-        };
-        self.create_region_with(by, region, settings).await
-    }
-
     /// Sets a region's display name. `None` derives it from the ID.
     ///
     /// # Errors
@@ -79,7 +49,11 @@ fleet_commands! {
     /// Another project owns it, or the engine is stopping.
     pub fn add_region(by: Actor, region: Region) -> () = add_region(&by, region);
 
-    pub fn create_region_with(by: Actor, region: Region, settings: RegionSettings) -> RegionRecord
+    /// Creates a region.
+    ///
+    /// # Errors
+    /// The region already exists.
+    pub fn create_region(by: Actor, region: Region, settings: RegionSettings) -> RegionRecord
         = create_region(&by, region, settings);
 
     pub fn change_region(by: Actor, region: Region, settings: RegionSettings) -> RegionRecord
@@ -110,8 +84,12 @@ fleet_commands! {
         by: Actor, region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>
     ) -> (AgentTokenRecord, String) = create_agent_token(&by, region, agent_name, label, ttl);
 
-    /// Like [`Handle::revoke_agent_token`], and returns the names of the agents that it disconnected.
-    pub fn revoke_agent_token_with_names(by: Actor, reference: &str) -> (AgentTokenRecord, Vec<Name>)
+    /// Revokes an agent token, which closes its agents' sessions and discards their votes. Returns
+    /// its record and the names of the agents that it disconnected.
+    ///
+    /// # Errors
+    /// There is no such token.
+    pub fn revoke_agent_token(by: Actor, reference: &str) -> (AgentTokenRecord, Vec<Name>)
         = revoke_agent_token(&by, &reference), cloning reference;
 
     /// Creates an API token, and returns its record and secret.

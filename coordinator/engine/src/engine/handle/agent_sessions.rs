@@ -200,14 +200,10 @@ impl Handle {
 
 fleet_commands! {
     /// Opens an agent's session and returns its assignment. Updates are sent through `sender`.
+    /// Dropping its receiver cancels a queued call. `peer` is kept for the duration of the session.
     ///
     /// # Errors
     /// The agent's token has since been revoked, or the engine is stopping.
-    pub fn connect(arrival: Arrival, sender: mpsc::Sender<ToAgent>) -> Snapshot
-        = connect(arrival, None, sender);
-
-    /// Like [`Handle::connect`], and keeps the peer address for the duration of the session. Dropping
-    /// the receiver cancels a queued call.
-    pub fn connect_from(arrival: Arrival, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>) -> Snapshot
-        = connect_if_waiting(arrival, peer, sender);
+    pub fn connect(arrival: Arrival, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>) -> Snapshot
+        = connect(arrival, peer, sender);
 }

@@ -17,8 +17,8 @@ use vigilmon_store::DeliveryRecord;
 use super::Handle;
 use crate::engine::command::{Actor, CommandError};
 use crate::engine::configuration::{
-    CompactConfiguration, CompactPlan, Configuration, DesiredConfiguration, DesiredMonitors, Plan,
-    PlanExtras, PlanInput, plan,
+    CompactConfiguration, CompactPlan, DesiredConfiguration, DesiredMonitors, PlanExtras,
+    PlanInput, plan,
 };
 use crate::engine::trust::TargetPolicy;
 use crate::notify::Waiting;
@@ -87,11 +87,6 @@ impl Handle {
     // ---- declarative configuration
 
     #[must_use]
-    pub fn configuration(&self) -> Configuration {
-        self.directory.read().configuration()
-    }
-
-    #[must_use]
     pub fn compact_configuration(&self) -> CompactConfiguration {
         self.directory.read().compact_configuration()
     }
@@ -101,32 +96,12 @@ impl Handle {
         Arc::clone(&self.project.applying).lock_owned().await
     }
 
-    /// Plans the changes from `current` to `desired`. `earlier` has the problems that the caller
-    /// already found, and `new_token` generates the ping tokens of new heartbeats.
+    /// Plans the changes from `current` to `desired` and `monitors`. `earlier` has the problems that
+    /// the caller already found, and `new_token` generates the ping tokens of new heartbeats.
     ///
     /// # Errors
     /// All problems, with paths such as `list[index].field`.
     pub fn plan(
-        &self,
-        current: &Configuration,
-        desired: &DesiredConfiguration,
-        earlier: Problems,
-        new_token: &dyn Fn() -> PingToken,
-    ) -> Result<Plan, Problems> {
-        let monitors = DesiredMonitors::of(&desired.monitors);
-        let plan = self.plan_with(
-            &current.compact(),
-            desired,
-            &monitors,
-            &PlanExtras::default(),
-            earlier,
-            new_token,
-        );
-        plan.map(CompactPlan::expand)
-    }
-
-    /// Like [`Self::plan`], with `monitors` in place of those in `desired`.
-    pub fn plan_with(
         &self,
         current: &CompactConfiguration,
         desired: &DesiredConfiguration,
@@ -280,7 +255,5 @@ fleet_commands! {
     ///
     /// # Errors
     /// The configuration has changed since the plan was computed.
-    pub fn apply(by: Actor, plan: Plan) -> () = apply_plan(&by, plan.compact(), PlanExtras::default());
-
-    pub fn apply_compact(by: Actor, plan: CompactPlan, extras: PlanExtras) -> () = apply_plan(&by, plan, extras);
+    pub fn apply(by: Actor, plan: CompactPlan, extras: PlanExtras) -> () = apply_plan(&by, plan, extras);
 }

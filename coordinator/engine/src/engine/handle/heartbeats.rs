@@ -136,21 +136,6 @@ impl Handle {
         self.add_heartbeat(by, draft, token, false).await
     }
 
-    /// Replaces a heartbeat's settings with the draft that `edit` returns.
-    ///
-    /// # Errors
-    /// The heartbeat does not exist, the draft is invalid, or `etag` is set and stale.
-    pub async fn update_heartbeat(
-        &self,
-        by: Actor,
-        reference: &str,
-        etag: Option<u64>,
-        edit: impl FnOnce(&HeartbeatSpec) -> Result<HeartbeatDraft, Problems> + Send + 'static,
-    ) -> Result<Arc<Heartbeat>, CommandError> {
-        self.change_heartbeat(by, reference, etag, edit, None, None)
-            .await
-    }
-
     /// The project's key for slug ping URLs.
     #[must_use]
     pub fn ping_key(&self) -> Option<PingKeyRecord> {
@@ -211,9 +196,12 @@ fleet_commands! {
         by: Actor, draft: HeartbeatDraft, token: PingToken, paused: bool
     ) -> Arc<Heartbeat> = create_heartbeat(&by, draft, token, paused);
 
-    /// Like [`Self::update_heartbeat`], but can also set the paused state and the ping token in the
-    /// same commit.
-    pub fn change_heartbeat(
+    /// Replaces a heartbeat's settings with the draft that `edit` returns. Can also set the paused
+    /// state and the ping token in the same commit.
+    ///
+    /// # Errors
+    /// The heartbeat does not exist, the draft is invalid, or `etag` is set and stale.
+    pub fn update_heartbeat(
         by: Actor, reference: &str, etag: Option<u64>,
         edit: impl FnOnce(&HeartbeatSpec) -> Result<HeartbeatDraft, Problems> + Send + 'static,
         paused: Option<bool>,
@@ -229,14 +217,11 @@ fleet_commands! {
         = pause_heartbeat(&by, &reference, paused), cloning reference;
 
     /// Removes a heartbeat and its pings, and resolves its open incident.
+    /// Its labels with one of the `keys` are recorded as the reason for pruning it.
     ///
     /// # Errors
     /// The heartbeat does not exist, or `etag` is set and stale.
-    pub fn remove_heartbeat(by: Actor, reference: &str, etag: Option<u64>) -> ()
-        = remove_heartbeat(&by, &reference, etag, &[]), cloning reference;
-
-    /// Like [`Self::remove_heartbeat`]. It counts as pruned by its labels with one of the `keys`.
-    pub fn prune_heartbeat(by: Actor, reference: &str, etag: Option<u64>, keys: Vec<String>) -> ()
+    pub fn remove_heartbeat(by: Actor, reference: &str, etag: Option<u64>, keys: Vec<String>) -> ()
         = remove_heartbeat(&by, &reference, etag, &keys), cloning reference;
 
     /// Replaces a heartbeat's ping token. The old one stays valid for `overlap`, by default a day.

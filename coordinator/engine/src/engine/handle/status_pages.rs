@@ -6,25 +6,17 @@ use std::time::Duration;
 use vigilmon_common::id::{MonitorId, StatusPageId};
 use vigilmon_common::maintenance::{LISTED_AHEAD, PublicWindow};
 use vigilmon_common::status_page::notice::PostDraft;
-use vigilmon_common::status_page::{
-    EntryStatus, PageEntryStatus, Post, PostStatus, StatusPage, StatusPageDraft,
-};
+use vigilmon_common::status_page::{EntryStatus, Post, PostStatus, StatusPage, StatusPageDraft};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{ComponentUptime, Daily};
+use vigilmon_common::uptime::ComponentUptime;
 
 use super::Handle;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::engine::directory::PublicPage;
 
 impl Handle {
-    /// The public status of each monitor and heartbeat, or `None` for one that was deleted.
-    #[must_use]
-    pub fn standing(&self, ids: &[MonitorId]) -> Vec<Option<PageEntryStatus>> {
-        self.project.standing(ids, self.context.clock.now())
-    }
-
-    /// The statuses that pages show. Unlike in [`Self::standing`], a flapping monitor is degraded while
-    /// it is up, and inactive entries differ from unknown ones.
+    /// The status that pages show for each monitor and heartbeat, or `None` for one that was deleted.
+    /// A flapping monitor is degraded while it is up, and inactive entries differ from unknown ones.
     #[must_use]
     pub fn entry_statuses(&self, ids: &[MonitorId]) -> Vec<Option<EntryStatus>> {
         self.project.entry_statuses(ids, self.context.clock.now())
@@ -56,34 +48,28 @@ impl Handle {
         self.project.completed_windows(page, now - period, now)
     }
 
-    /// The uptime on each of the last `days` UTC days, in the order of `ids`. `None` for a removed
-    /// monitor or heartbeat.
-    #[must_use]
-    pub fn daily(&self, ids: &[MonitorId], days: u32) -> Vec<Option<Daily>> {
-        let created: Vec<Option<Time>> = {
-            let directory = self.directory.read();
-            ids.iter().map(|id| directory.watched_since(*id)).collect()
-        };
-        let evaluable: Vec<_> = ids.iter().map(|id| self.evaluability(*id)).collect();
-        // An outage is numbered and measured from its start, which can precede the first day.
-        self.read_uptime(Time::EPOCH, self.context.clock.now(), |log| {
-            let all = ids.iter().zip(created).zip(evaluable);
-            all.map(|((id, created), evaluable)| Some(log.daily(*id, created?, evaluable, days)))
-                .collect()
-        })
-    }
-
-    /// Like [`Self::daily`], for each of a page's components.
+    /// The uptime of each of a page's components on each of the last `days` UTC days. `None` for a
+    /// component whose members were all removed.
     #[must_use]
     pub fn component_uptime(&self, page: &StatusPage, days: u32) -> Vec<Option<ComponentUptime>> {
+        self.combined_uptime(page.components().into_iter().map(|it| it.members), days)
+    }
+
+    /// Like [`Self::component_uptime`], given the members of each component.
+    pub(crate) fn combined_uptime(
+        &self,
+        components: impl IntoIterator<Item = impl IntoIterator<Item = MonitorId>>,
+        days: u32,
+    ) -> Vec<Option<ComponentUptime>> {
         let member = |id: MonitorId| {
             let created = self.directory.read().watched_since(id)?;
             Some((id, created, self.evaluability(id)))
         };
-        let components = page.components().into_iter();
         let all: Vec<Vec<_>> = components
-            .map(|it| it.members.into_iter().filter_map(member).collect())
+            .into_iter()
+            .map(|members| members.into_iter().filter_map(member).collect())
             .collect();
+        // An outage is numbered and measured from its start, which can precede the first day.
         self.read_uptime(Time::EPOCH, self.context.clock.now(), |log| {
             all.iter().map(|it| log.of_component(it, days)).collect()
         })
@@ -101,15 +87,11 @@ impl Handle {
 
 fleet_commands! {
     /// Creates a status page, or replaces the one whose ID and optional etag are in `replaces`.
+    /// `response_times` sets whether the page shows response times.
     ///
     /// # Errors
     /// The draft is invalid, its slug or custom domain is taken, or the etag is stale.
     pub fn save_status_page(
-        by: Actor, draft: StatusPageDraft, replaces: Option<(StatusPageId, Option<u64>)>
-    ) -> StatusPage = save_status_page(&by, draft, None, replaces);
-
-    /// Like [`Self::save_status_page`], and also sets whether the page shows response times.
-    pub fn save_status_page_with(
         by: Actor, draft: StatusPageDraft, response_times: Option<bool>,
         replaces: Option<(StatusPageId, Option<u64>)>
     ) -> StatusPage = save_status_page(&by, draft, response_times, replaces);
@@ -120,13 +102,6 @@ fleet_commands! {
     /// The page does not exist, or `etag` is set and stale.
     pub fn remove_status_page(by: Actor, reference: &str, etag: Option<u64>) -> ()
         = remove_status_page(&by, &reference, etag), cloning reference;
-
-    /// Publishes a post without a title on a status page.
-    ///
-    /// # Errors
-    /// The page does not exist, or the text is invalid.
-    pub fn post(by: Actor, reference: &str, status: PostStatus, text: String) -> Post
-        = post(&by, &reference, status, PostDraft { text, ..PostDraft::default() }), cloning reference;
 
     /// Publishes a post in the notice with the draft's title.
     ///

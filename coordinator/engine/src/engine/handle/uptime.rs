@@ -50,11 +50,6 @@ impl Handle {
         monitor.or_else(heartbeat).map(Watched::of)
     }
 
-    #[must_use]
-    pub fn all_watched(&self) -> Vec<Watched> {
-        self.watched_after("", usize::MAX)
-    }
-
     /// The first `limit` monitors and the first `limit` heartbeats whose names sort after `name`.
     pub fn watched_after(&self, name: &str, limit: usize) -> Vec<Watched> {
         let directory = self.directory.read();

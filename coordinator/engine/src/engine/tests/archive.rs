@@ -149,7 +149,15 @@ async fn lookups_filters_and_actions_find_an_archived_incident() {
     assert_eq!(found.transitions, first.transitions);
     let rejected = comment().await.unwrap_err().to_string();
     assert!(rejected.contains("is archived"), "{rejected}");
-    let outages = || engine.daily(&[job], 1).remove(0).unwrap().outages.len();
+    let outages = || {
+        engine
+            .combined_uptime([[job]], 1)
+            .remove(0)
+            .unwrap()
+            .daily
+            .outages
+            .len()
+    };
     for (excluded, expected) in [(true, 0), (true, 0), (false, 1)] {
         let changed = engine.set_excluded(by(), Arc::clone(&found), excluded);
         changed.await.unwrap();
@@ -225,7 +233,15 @@ async fn a_crash_while_archiving_and_a_restore_keep_each_incident_and_outage_onc
     let mut fixture = Fixture::start_on(&data).await;
     let (job, first) = resolve_one(&fixture, "first").await;
     let total = 1 + resolve_more_than(RESOLVED_MAX, &fixture, &fixture.engine).await;
-    let outages = |fixture: &Fixture| fixture.engine.daily(&[job], 1).remove(0).unwrap().outages;
+    let outages = |fixture: &Fixture| {
+        fixture
+            .engine
+            .combined_uptime([[job]], 1)
+            .remove(0)
+            .unwrap()
+            .daily
+            .outages
+    };
     let expected = (ids(&fixture.engine).await, outages(&fixture));
     assert_eq!((expected.0.len(), expected.1.len()), (total, 1));
 

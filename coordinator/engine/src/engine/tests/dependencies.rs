@@ -254,7 +254,11 @@ async fn an_ancestor_that_ends_without_a_recovery_releases_its_dependents_prompt
         let detach = |_: &_| Ok(draft("web", &[]));
         match how {
             "paused" => engine.pause_monitor(by(), "router", true).await.map(drop),
-            "removed" => engine.remove_monitor(by(), "router", None).await,
+            "removed" => {
+                engine
+                    .remove_monitor(by(), "router", None, Vec::new())
+                    .await
+            }
             "resolved" => engine.resolve(by(), incident, true).await.map(drop),
             _ => engine
                 .update_monitor(by(), "web", None, detach)

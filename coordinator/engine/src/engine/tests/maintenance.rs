@@ -38,9 +38,10 @@ async fn edit(fixture: &Fixture, id: MonitorId, name: &str, label: &str) {
         ..every(86_400)
     };
     let reference = id.to_string();
-    let edited = fixture
-        .engine
-        .update_heartbeat(by(), &reference, None, move |_| Ok(draft));
+    let edited =
+        fixture
+            .engine
+            .update_heartbeat(by(), &reference, None, move |_| Ok(draft), None, None);
     edited.await.unwrap();
 }
 
@@ -78,10 +79,16 @@ async fn an_outage_that_outlasts_its_window_begins_at_the_end_of_the_window() {
     fixture.ping(job, Signal::Fail).await;
     fixture.settle().await;
     observe(&fixture, 3).await;
-    let status = || fixture.engine.standing(&[job])[0].unwrap();
-    let daily = || fixture.engine.daily(&[job], 90).remove(0).unwrap();
+    let status = || fixture.engine.project.standing(&[job], fixture.now())[0].unwrap();
+    let shown = || {
+        fixture
+            .engine
+            .combined_uptime([[job]], 90)
+            .remove(0)
+            .unwrap()
+    };
     assert_eq!(status().status, PublicStatus::Maintenance);
-    assert_eq!((daily().periods.len(), daily().whole.outages), (0, 0));
+    assert_eq!((shown().periods.len(), shown().daily.whole.outages), (0, 0));
 
     observe(&fixture, 8).await;
     let expected = PageEntryStatus {
@@ -89,7 +96,7 @@ async fn an_outage_that_outlasts_its_window_begins_at_the_end_of_the_window() {
         since: end,
     };
     assert_eq!(status(), expected);
-    assert_eq!(daily().outages[0].from, end);
+    assert_eq!(shown().daily.outages[0].from, end);
     let uptime = uptime_of(&fixture, job).await;
     assert_eq!(
         (uptime.observed, uptime.maintenance, uptime.down),

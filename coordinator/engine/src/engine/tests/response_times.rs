@@ -23,7 +23,7 @@ async fn save(world: &World, slug: &str, entries: &str, is_shown: bool) -> Statu
         ..StatusPageDraft::default()
     };
     let replaces = engine.status_page(slug).ok().map(|it| (it.page.id, None));
-    let saved = engine.save_status_page_with(by(), draft, Some(is_shown), replaces);
+    let saved = engine.save_status_page(by(), draft, Some(is_shown), replaces);
     saved.await.unwrap()
 }
 

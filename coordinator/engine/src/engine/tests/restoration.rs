@@ -11,10 +11,8 @@ use vigilmon_store::undo::{Action, ChangeId, ChangeRecord, RETENTION, Restoratio
 
 use super::*;
 use crate::engine::changes::{Limits, expire};
-use crate::engine::testkit::{every, token_of};
-use crate::engine::{
-    CommandError, CompactPlan, DesiredConfiguration, DesiredMonitors, Handle, PlanExtras,
-};
+use crate::engine::testkit::{Desired, every, token_of};
+use crate::engine::{CommandError, CompactPlan, Handle, PlanExtras};
 
 /// What happens after the removal and after the restoration.
 #[derive(Clone, Copy, Debug)]
@@ -66,14 +64,12 @@ fn http(name: &str, description: String) -> MonitorDraft {
     draft
 }
 
-fn plan(engine: &Handle, desired: &DesiredConfiguration, extras: &PlanExtras) -> CompactPlan {
-    let (current, monitors) = (
-        engine.compact_configuration(),
-        DesiredMonitors::of(&desired.monitors),
-    );
-    let plan = engine.plan_with(
+fn plan(engine: &Handle, desired: &Desired, extras: &PlanExtras) -> CompactPlan {
+    let current = engine.compact_configuration();
+    let (desired, monitors) = desired.split();
+    let plan = engine.plan(
         &current,
-        desired,
+        &desired,
         &monitors,
         extras,
         Problems::none(),
@@ -82,9 +78,9 @@ fn plan(engine: &Handle, desired: &DesiredConfiguration, extras: &PlanExtras) ->
     plan.unwrap()
 }
 
-async fn apply(engine: &Handle, desired: &DesiredConfiguration, extras: PlanExtras) {
+async fn apply(engine: &Handle, desired: &Desired, extras: PlanExtras) {
     let plan = plan(engine, desired, &extras);
-    engine.apply_compact(by(), plan, extras).await.unwrap();
+    engine.apply(by(), plan, extras).await.unwrap();
 }
 
 fn restoring(fixture: &Fixture, name: &str) -> PlanExtras {
@@ -141,14 +137,14 @@ async fn a_restored_monitor_keeps_its_outage_and_its_absence_is_unobserved() {
         world
             .fixture
             .engine
-            .remove_monitor(by(), "api", None)
+            .remove_monitor(by(), "api", None, Vec::new())
             .await
             .unwrap();
         let world = world.interrupt(interruption, &mut directories).await;
         world.observe(secs(600), &[]).await;
-        let desired = DesiredConfiguration {
+        let desired = Desired {
             monitors: vec![http("api", String::new())],
-            ..DesiredConfiguration::default()
+            ..Desired::default()
         };
         apply(
             &world.fixture.engine,
@@ -220,14 +216,14 @@ async fn a_restored_heartbeat_alerts_one_interval_after_its_restoration() {
 
         fixture
             .engine
-            .remove_heartbeat(by(), "job", None)
+            .remove_heartbeat(by(), "job", None, Vec::new())
             .await
             .unwrap();
         let fixture = interruption.apply(fixture, &mut directories).await;
         fixture.pass(secs(120)).await;
-        let desired = DesiredConfiguration {
+        let desired = Desired {
             heartbeats: vec![draft],
-            ..DesiredConfiguration::default()
+            ..Desired::default()
         };
         apply(&fixture.engine, &desired, restoring(&fixture, "job")).await;
         let fixture = interruption.apply(fixture, &mut directories).await;
@@ -257,15 +253,18 @@ async fn a_restored_heartbeat_alerts_one_interval_after_its_restoration() {
 async fn a_plan_conflicts_if_its_removal_record_has_expired() {
     let world = World::start(MonitorDraft::default()).await;
     let engine = &world.fixture.engine;
-    engine.remove_monitor(by(), "api", None).await.unwrap();
-    let desired = DesiredConfiguration {
+    engine
+        .remove_monitor(by(), "api", None, Vec::new())
+        .await
+        .unwrap();
+    let desired = Desired {
         monitors: vec![http("api", String::new())],
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     let extras = restoring(&world.fixture, "api");
     let plan = plan(engine, &desired, &extras);
     world.fixture.clock.advance(RETENTION);
-    let applied = engine.apply_compact(by(), plan, extras).await;
+    let applied = engine.apply(by(), plan, extras).await;
     assert!(
         matches!(applied, Err(CommandError::Conflict { .. })),
         "{applied:?}"
@@ -300,9 +299,9 @@ fn removals_size(engine: &Handle) -> u64 {
 async fn a_large_change_loses_its_versions_but_never_its_own_removal_records() {
     let fixture = Fixture::start().await;
     let acme = untrusted(&fixture).await;
-    let monitors = |text: &str| DesiredConfiguration {
+    let monitors = |text: &str| Desired {
         monitors: Vec::from_iter((0..2000).map(|n| http(&format!("m{n}"), text.repeat(500)))),
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     };
     for text in ["a", "b", "b"] {
         apply(&acme, &monitors(text), PlanExtras::default()).await;
@@ -323,7 +322,7 @@ async fn a_large_change_loses_its_versions_but_never_its_own_removal_records() {
         .watched_names()
         .into_keys()
         .collect();
-    apply(&acme, &DesiredConfiguration::default(), extras).await;
+    apply(&acme, &Desired::default(), extras).await;
     let limit = Limits::of(&acme.project).removals;
     assert_eq!(
         acme.project.directory.read().removals().iter().count(),
@@ -333,7 +332,9 @@ async fn a_large_change_loses_its_versions_but_never_its_own_removal_records() {
     acme.create_monitor(by(), http("last", String::new()))
         .await
         .unwrap();
-    acme.remove_monitor(by(), "last", None).await.unwrap();
+    acme.remove_monitor(by(), "last", None, Vec::new())
+        .await
+        .unwrap();
     assert!((limit - 2000..=limit).contains(&removals_size(&acme)));
 
     acme.remove_project(by(), true).await.unwrap();
@@ -353,18 +354,18 @@ async fn a_month_of_churn_stays_within_the_limits_in_a_long_run() {
     let (context, engines) = (&fixture.engine.context, [&fixture.engine, &acme]);
     for minute in 0..MINUTES {
         let pod = minute / 10;
-        let desired = DesiredConfiguration {
+        let desired = Desired {
             monitors: vec![
                 http("api", format!("build {minute}")),
                 http(&format!("pod-{pod}"), String::new()),
             ],
-            ..DesiredConfiguration::default()
+            ..Desired::default()
         };
         for engine in engines {
             apply(engine, &desired, PlanExtras::default()).await;
             if minute % 10 == 9 {
                 engine
-                    .prune_monitor(by(), &format!("pod-{pod}"), None, Vec::new())
+                    .remove_monitor(by(), &format!("pod-{pod}"), None, Vec::new())
                     .await
                     .unwrap();
             }

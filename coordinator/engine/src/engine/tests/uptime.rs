@@ -249,7 +249,9 @@ async fn an_outage_is_known_before_its_monitor_is_shown_as_down() {
     world.report_for(secs(60), &[UP, UP, UP]).await;
     let (engine, monitor) = (world.fixture.engine.clone(), world.monitor);
     let is_down = move || {
-        let status = engine.standing(&[monitor])[0];
+        let status = engine
+            .project
+            .standing(&[monitor], engine.context.clock.now())[0];
         status.is_some_and(|one| one.status == PublicStatus::Down)
     };
     let (engine, is_shown) = (world.fixture.engine.clone(), is_down.clone());

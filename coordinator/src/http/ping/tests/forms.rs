@@ -195,7 +195,7 @@ async fn a_rotated_token_is_valid_during_the_overlap() {
     );
     fixture
         .engine
-        .remove_heartbeat(Actor::coordinator(), "nightly", None)
+        .remove_heartbeat(Actor::coordinator(), "nightly", None, Vec::new())
         .await
         .unwrap();
     assert_eq!(status(&third).await, 404);

@@ -124,7 +124,7 @@ async fn heartbeat_creation_by_ping_is_limited() {
     let actor = Actor::coordinator();
     fixture
         .engine
-        .remove_heartbeat(actor, "job-7", None)
+        .remove_heartbeat(actor, "job-7", None, Vec::new())
         .await
         .unwrap();
     assert_eq!(

@@ -13,18 +13,18 @@ fn labels(team: &str) -> BTreeMap<String, String> {
 }
 
 /// The result of applying `desired` to an empty configuration.
-fn after(desired: &DesiredConfiguration) -> CompactConfiguration {
+fn after(desired: &Desired) -> CompactConfiguration {
     let nothing = CompactConfiguration::default();
     let first = planned(&nothing, desired).unwrap();
     nothing.with(&first)
 }
 
-fn with_heartbeats(heartbeats: Vec<HeartbeatDraft>) -> DesiredConfiguration {
-    DesiredConfiguration {
+fn with_heartbeats(heartbeats: Vec<HeartbeatDraft>) -> Desired {
+    Desired {
         regions: vec![region("us-east")],
         channels: vec![mail("ops", "")],
         heartbeats,
-        ..DesiredConfiguration::default()
+        ..Desired::default()
     }
 }
 
@@ -84,7 +84,7 @@ fn references_between_routes_heartbeats_and_channels_resolve_in_any_order() {
 
 #[test]
 fn no_heartbeat_has_the_name_of_a_monitor() {
-    let both = DesiredConfiguration {
+    let both = Desired {
         monitors: vec![monitor("web"), monitor("api")],
         ..with_heartbeats(vec![heartbeat("api")])
     };
@@ -104,11 +104,11 @@ fn no_heartbeat_has_the_name_of_a_monitor() {
 fn a_monitor_cannot_become_a_heartbeat_or_vice_versa() {
     let mut api = monitor("api");
     api.labels = Some(labels("web"));
-    let current = after(&DesiredConfiguration {
+    let current = after(&Desired {
         monitors: vec![api],
         ..with_heartbeats(vec![heartbeat("job")])
     });
-    let mut swapped = DesiredConfiguration {
+    let mut swapped = Desired {
         monitors: vec![monitor("job")],
         ..with_heartbeats(vec![heartbeat("api")])
     };
@@ -167,7 +167,7 @@ fn heartbeats_with_matching_labels_are_pruned_with_the_monitors() {
     };
     let mut web = monitor("web");
     web.labels = Some(labels("web"));
-    let current = after(&DesiredConfiguration {
+    let current = after(&Desired {
         monitors: vec![web],
         ..with_heartbeats(vec![
             labelled("a", "web"),

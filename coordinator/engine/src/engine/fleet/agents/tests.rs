@@ -68,7 +68,7 @@ async fn connect_now(fixture: &Fixture, token: TokenId, n: u8) -> Agent {
     let arrival = arrival(token, n);
     let id = arrival.agent();
     let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
-    let snapshot = fixture.engine.connect(arrival, sender).await.unwrap();
+    let snapshot = fixture.engine.connect(arrival, None, sender).await.unwrap();
     Agent {
         id,
         assigned: snapshot.monitors.len(),
@@ -350,12 +350,6 @@ async fn a_tick_runs_although_the_mailbox_never_empties() {
 async fn an_abandoned_attempt_registers_no_agent() {
     let fixture = Fixture::start().await;
     let (arrival, (sender, _)) = (arrival(token(&fixture).await, 0), mpsc::channel(1));
-    assert!(
-        fixture
-            .engine
-            .connect_from(arrival, None, sender)
-            .await
-            .is_err()
-    );
+    assert!(fixture.engine.connect(arrival, None, sender).await.is_err());
     assert!(names(&fixture).is_empty());
 }

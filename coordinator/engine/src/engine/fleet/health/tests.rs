@@ -85,7 +85,7 @@ impl World {
         };
         let (id, (sender, inbox)) = (arrival.agent(), mpsc::channel(SESSION_QUEUE));
         let engine = self.project(project);
-        engine.connect(arrival, sender).await.unwrap();
+        engine.connect(arrival, None, sender).await.unwrap();
         let agent = Agent {
             project,
             token,

@@ -86,7 +86,7 @@ impl World {
         let arrival = arrival(token);
         let agent = arrival.agent();
         let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
-        fixture.engine.connect(arrival, sender).await.unwrap();
+        fixture.engine.connect(arrival, None, sender).await.unwrap();
         Self {
             fixture,
             token,
@@ -177,7 +177,7 @@ impl World {
             ..arrival(token.await.unwrap().0.id)
         };
         let (agent, (sender, inbox)) = (arrival.agent(), mpsc::channel(SESSION_QUEUE));
-        engine.connect(arrival, sender).await.unwrap();
+        engine.connect(arrival, None, sender).await.unwrap();
         (agent, inbox)
     }
 

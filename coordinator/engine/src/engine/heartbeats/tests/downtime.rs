@@ -112,7 +112,7 @@ async fn later_heartbeats_are_listed_without_another_notification() {
         .unwrap();
     fixture
         .engine
-        .remove_heartbeat(by(), "second", None)
+        .remove_heartbeat(by(), "second", None, Vec::new())
         .await
         .unwrap();
     fixture.settle().await;

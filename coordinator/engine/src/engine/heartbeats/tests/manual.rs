@@ -58,7 +58,7 @@ async fn monitors_and_heartbeats_share_one_namespace() {
     assert_eq!(taken(rejected.unwrap_err()), Object::Heartbeat);
     let rejected = fixture
         .engine
-        .update_heartbeat(by(), "nightly", None, |_| Ok(named("api")))
+        .update_heartbeat(by(), "nightly", None, |_| Ok(named("api")), None, None)
         .await;
     assert_eq!(taken(rejected.unwrap_err()), Object::Monitor);
     fixture.stop().await;
@@ -72,13 +72,20 @@ async fn a_rename_keeps_everything_but_the_name() {
     fixture.pass(secs(30)).await;
     let first = fixture
         .engine
-        .update_heartbeat(by(), "nightly", Some(1), |_| Ok(named("weekly")))
+        .update_heartbeat(
+            by(),
+            "nightly",
+            Some(1),
+            |_| Ok(named("weekly")),
+            None,
+            None,
+        )
         .await;
     assert_eq!(first.unwrap().version, 2);
     assert!(fixture.engine.heartbeat("nightly").is_err());
     let stale = fixture
         .engine
-        .update_heartbeat(by(), "weekly", Some(1), |_| Ok(named("x")))
+        .update_heartbeat(by(), "weekly", Some(1), |_| Ok(named("x")), None, None)
         .await;
     assert!(matches!(stale.unwrap_err(), CommandError::Conflict { .. }));
     fixture.pass(secs(32)).await;
@@ -268,7 +275,7 @@ async fn slug_pings_create_a_limited_number_of_heartbeats() {
     for name in ["job-0", "job-1"] {
         fixture
             .engine
-            .remove_heartbeat(by(), name, None)
+            .remove_heartbeat(by(), name, None, Vec::new())
             .await
             .unwrap();
     }

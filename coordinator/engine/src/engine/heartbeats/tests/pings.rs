@@ -169,7 +169,7 @@ async fn removing_a_heartbeat_deletes_its_pings() {
     assert!(fixture.only_incident().is_open());
     fixture
         .engine
-        .remove_heartbeat(by(), "nightly", None)
+        .remove_heartbeat(by(), "nightly", None, Vec::new())
         .await
         .unwrap();
     assert_eq!(

@@ -50,7 +50,7 @@ async fn no_heartbeat_takes_the_slug_of_another() {
         let draft = named(to);
         let saved = fixture
             .engine
-            .update_heartbeat(by(), from, None, |_| Ok(draft));
+            .update_heartbeat(by(), from, None, |_| Ok(draft), None, None);
         saved.await.map(|saved| saved.spec.name.to_string())
     };
     fixture.create("db backup", every(60)).await;
@@ -110,9 +110,10 @@ async fn existing_duplicate_slugs_remain_until_one_is_renamed() {
     let find = || fixture.engine.find_slug("pk_1", "db-backup");
     assert_eq!(find(), Err(SlugRefusal::Ambiguous));
     let update = async |draft: HeartbeatDraft| {
-        let saved = fixture
-            .engine
-            .update_heartbeat(by(), "db.backup", None, |_| Ok(draft));
+        let saved =
+            fixture
+                .engine
+                .update_heartbeat(by(), "db.backup", None, |_| Ok(draft), None, None);
         saved.await.unwrap()
     };
     let slower = HeartbeatDraft {

@@ -164,7 +164,7 @@ async fn with_two_regions() -> (World, AgentId, mpsc::Receiver<ToAgent>) {
         world
             .fixture
             .engine
-            .remove_monitor(by(), name, None)
+            .remove_monitor(by(), name, None, Vec::new())
             .await
             .unwrap();
     }

@@ -121,7 +121,7 @@ async fn a_monitor_is_checked_when_its_maintenance_window_ends() {
         world
             .fixture
             .engine
-            .remove_monitor(by(), name, None)
+            .remove_monitor(by(), name, None, Vec::new())
             .await
             .unwrap();
     }

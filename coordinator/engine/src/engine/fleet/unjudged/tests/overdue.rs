@@ -166,7 +166,10 @@ async fn a_reported_monitor_that_kept_passing_is_reported_again_when_it_is_overd
     // A second region has an agent that never sends a result.
     let _silent = world.add_agent("b").await;
     for name in MONITORS {
-        engine.remove_monitor(by(), name, None).await.unwrap();
+        engine
+            .remove_monitor(by(), name, None, Vec::new())
+            .await
+            .unwrap();
         engine.create_monitor(by(), draft(name)).await.unwrap();
     }
     world.report(420, no_resolver(&[])).await;
