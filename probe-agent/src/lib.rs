@@ -214,7 +214,7 @@ impl Agent {
                 region: options.region,
                 limits: Retain::DEFAULT,
             },
-            scheduler: Scheduler::with_script_limit(options.limits, script_limit),
+            scheduler: Scheduler::new(options.limits, script_limit),
             threads,
             addresses: options.addresses,
             supervisor: tasks.clone(),

@@ -134,7 +134,7 @@ impl Storage {
     /// Writes the final state, and waits until the directory is unlocked.
     pub(crate) async fn close(self, session: &AgentEnd, now: Time) {
         if self.checkpoints.is_some() {
-            for checkpoint in Checkpoints::at_shutdown_as(session, now) {
+            for checkpoint in Checkpoints::at_shutdown(session, now) {
                 self.submit(checkpoint);
             }
         }

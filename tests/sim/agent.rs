@@ -10,7 +10,9 @@ use vigilmon_common::id::{AgentId, BootId};
 use vigilmon_common::name::Name;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Phases};
-use vigilmon_common::schedule::{self, CheckRequest, DueRun, Now, Scheduler, Target, Ticket};
+use vigilmon_common::schedule::{
+    self, CheckRequest, DueRun, Now, SCRIPTS_DEFAULT, Scheduler, Target, Ticket,
+};
 use vigilmon_common::session::AgentMessage;
 use vigilmon_common::session::agent::{AgentEnd, Effect, Input, Limits, Settings, What};
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
@@ -108,7 +110,7 @@ impl Agent {
             region,
             rng: Rng(rng.number()),
             clock,
-            scheduler: Scheduler::new(limits),
+            scheduler: Scheduler::new(limits, SCRIPTS_DEFAULT),
             session: AgentEnd::new(settings, clock + sim.now()),
             effects: VecDeque::new(),
             link: None,

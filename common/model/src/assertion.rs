@@ -9,7 +9,7 @@ mod path_guard;
 mod pattern;
 pub mod white_space;
 
-pub use evaluate::{CheckedResponse, Needed, Verdict, judge, judge_latency, judge_masked, needed};
-pub use json::{Held, InvalidJsonAssertion, JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
+pub use evaluate::{CheckedResponse, Needed, Verdict, judge, judge_latency, needed};
+pub use json::{InvalidJsonAssertion, JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
 pub use path_guard::{PATH_MAX, Refused};
 pub use pattern::{InvalidPattern, PATTERN_MAX, Pattern};

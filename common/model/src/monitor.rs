@@ -96,16 +96,6 @@ impl MonitorSpec {
         }
     }
 
-    /// The first capability that an agent needs for this monitor and that is not in `capabilities`.
-    #[must_use]
-    pub fn missing_capability(
-        &self,
-        public_only: bool,
-        capabilities: &[String],
-    ) -> Option<&'static str> {
-        missing_capability(&self.kind, self.invert, public_only, capabilities)
-    }
-
     /// The thresholds for latency warnings. An inverted monitor has none.
     #[must_use]
     pub fn degraded_latency(&self) -> Option<options::DegradedLatency> {

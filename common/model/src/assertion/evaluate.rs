@@ -91,19 +91,10 @@ pub fn needed(spec: &HttpSpec, head: &CheckedResponse<'_>) -> Needed {
     }
 }
 
-/// Evaluates the monitor's assertions against a response.
+/// Evaluates the monitor's assertions against a response, and masks `secrets` in the text that the
+/// verdict quotes from it.
 #[must_use]
-pub fn judge(spec: &HttpSpec, response: &CheckedResponse<'_>) -> Verdict {
-    judge_masked(spec, response, &SentSecrets::default())
-}
-
-/// Like [`judge()`], but masks `secrets` in the text that the verdict quotes from the response.
-#[must_use]
-pub fn judge_masked(
-    spec: &HttpSpec,
-    response: &CheckedResponse<'_>,
-    secrets: &SentSecrets,
-) -> Verdict {
+pub fn judge(spec: &HttpSpec, response: &CheckedResponse<'_>, secrets: &SentSecrets) -> Verdict {
     verdict(
         || assertions(spec),
         response,

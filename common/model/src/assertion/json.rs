@@ -142,16 +142,6 @@ pub enum InvalidJsonAssertion {
     Logical(String),
 }
 
-/// The result of evaluating a JSON assertion.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Held {
-    /// The assertion passed.
-    Yes,
-    NothingSelected,
-    /// The assertion failed on this node.
-    Was(String),
-}
-
 /// The maximum length of a node quoted in evidence, in characters.
 const QUOTE_MAX: usize = 100;
 

@@ -204,7 +204,7 @@ impl CompactSpec {
         self.check_hash
     }
 
-    /// See [`MonitorSpec::missing_capability`].
+    /// The first capability that an agent needs for this monitor and that is not in `capabilities`.
     #[must_use]
     pub fn missing_capability(
         &self,

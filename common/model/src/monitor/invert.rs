@@ -287,12 +287,10 @@ mod tests {
         assert_ne!(monitor(true).meaning(), monitor(false).meaning());
         let current: Vec<String> = CAPABILITIES.iter().map(ToString::to_string).collect();
         let older = ["tcp".to_owned()];
-        assert_eq!(monitor(false).missing_capability(false, &older), None);
-        assert_eq!(
-            monitor(true).missing_capability(false, &older),
-            Some(INVERT)
-        );
-        assert_eq!(monitor(true).missing_capability(false, &current), None);
+        let missing = |invert, has| missing_capability(&monitor(invert).kind, invert, false, has);
+        assert_eq!(missing(false, &older), None);
+        assert_eq!(missing(true, &older), Some(INVERT));
+        assert_eq!(missing(true, &current), None);
     }
 
     #[test]

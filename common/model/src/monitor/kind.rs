@@ -136,14 +136,6 @@ macro_rules! check_types {
                 }
             }
 
-            /// The CA and client certificates; `None` for ping, DNS and script checks.
-            pub fn own_certificates(&mut self) -> Option<&mut OwnCertificatesDraft> {
-                let may_use_tls = !matches!(self, Self::Ping(_) | Self::Dns(_) | Self::Script(_));
-                let own = match self {
-                    $(Self::$case(draft) => own_certificates!(draft, $case),)*
-                };
-                may_use_tls.then_some(own)
-            }
         }
 
         $(impl From<$draft> for KindDraft {
@@ -151,16 +143,6 @@ macro_rules! check_types {
                 Self::$case(Box::new(draft))
             }
         })*
-    };
-}
-
-/// HTTP checks have the shared options among their own fields.
-macro_rules! own_certificates {
-    ($draft:ident, Http) => {
-        &mut $draft.own
-    };
-    ($draft:ident, $case:ident) => {
-        &mut $draft.options.own
     };
 }
 
@@ -299,13 +281,8 @@ impl Kind {
         request.extras().proxy.as_ref()
     }
 
-    /// The first required capability that is not in `capabilities`.
-    #[must_use]
-    pub fn lacks<T: AsRef<str>>(&self, capabilities: &[T]) -> Option<&'static str> {
-        self.missing_capability(false, capabilities)
-    }
-
-    /// Like [`Self::lacks`], for a check that may be restricted to public addresses.
+    /// The first required capability that is not in `capabilities`, for a check that may be restricted
+    /// to public addresses.
     #[must_use]
     pub fn missing_capability<T: AsRef<str>>(
         &self,
@@ -362,10 +339,13 @@ mod tests {
     fn only_a_monitor_with_a_newer_field_needs_a_newer_agent() {
         let mut http = HttpSpec::to("https://example.com/".parse().unwrap());
         let kind = |http: &HttpSpec| Kind::Http(Box::new(http.clone()));
-        assert_eq!(kind(&http).lacks::<&str>(&[]), None);
+        assert_eq!(kind(&http).missing_capability::<&str>(false, &[]), None);
         http.connect_to = Some("192.0.2.1".parse().unwrap());
-        assert_eq!(kind(&http).lacks(&["http"]), Some("http.connect_to"));
-        assert_eq!(kind(&http).lacks(CAPABILITIES), None);
+        assert_eq!(
+            kind(&http).missing_capability(false, &["http"]),
+            Some("http.connect_to")
+        );
+        assert_eq!(kind(&http).missing_capability(false, CAPABILITIES), None);
     }
 
     #[test]
@@ -403,10 +383,10 @@ mod tests {
         for draft in all {
             let kind = draft.check(None).unwrap();
             assert_eq!(
-                kind.lacks(&["http", "http.connect_to"]),
+                kind.missing_capability(false, &["http", "http.connect_to"]),
                 Some(kind.as_str())
             );
-            assert_eq!(kind.lacks(CAPABILITIES), None);
+            assert_eq!(kind.missing_capability(false, CAPABILITIES), None);
             assert_eq!(kind.as_str(), draft.as_str());
         }
     }

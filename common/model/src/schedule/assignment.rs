@@ -78,16 +78,6 @@ impl Assignment {
             }),
         })
     }
-
-    /// Restricts the check to public addresses. The hash changes, so that agents receive the change.
-    #[must_use]
-    pub fn public_only(mut self) -> Self {
-        if !self.check.public_only {
-            Arc::make_mut(&mut self.check).public_only = true;
-            self.spec_hash = identity::public_only_hash(self.spec_hash);
-        }
-        self
-    }
 }
 
 pub(super) fn place(

@@ -53,11 +53,6 @@ impl Placement {
     }
 
     #[must_use]
-    pub fn monitor(&self) -> &Monitor {
-        self.monitor.cached()
-    }
-
-    #[must_use]
     pub fn monitor_id(&self) -> MonitorId {
         self.monitor.id
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::assigned::{AssignedMonitors, Entry};
 use super::compact::CompactAssignment;
-use super::concurrency::{ByPool, ConcurrencyLimits, Limits, POOLS, Permit, Pool, SCRIPTS_DEFAULT};
+use super::concurrency::{ByPool, ConcurrencyLimits, Limits, POOLS, Permit, Pool};
 use super::events::{Completion, Effect, Input, Load, Now, Ticket};
 use super::first::FirstChecks;
 use super::on_demand::RequestState;
@@ -51,13 +51,9 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
+    /// `scripts` limits the concurrent script checks.
     #[must_use]
-    pub fn new(limits: Limits) -> Self {
-        Self::with_script_limit(limits, SCRIPTS_DEFAULT)
-    }
-
-    #[must_use]
-    pub fn with_script_limit(limits: Limits, scripts: u32) -> Self {
+    pub fn new(limits: Limits, scripts: u32) -> Self {
         let scripts = Limits {
             checks: scripts,
             ..limits

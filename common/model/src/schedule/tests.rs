@@ -101,7 +101,7 @@ pub(super) struct World {
 impl World {
     pub(super) fn new(limits: Limits) -> Self {
         Self {
-            scheduler: Scheduler::new(limits),
+            scheduler: Scheduler::new(limits, SCRIPTS_DEFAULT),
             now: Now {
                 wall: Time::from_millis(1_772_359_323_004),
                 monotonic: secs(100),

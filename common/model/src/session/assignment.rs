@@ -60,6 +60,7 @@ impl From<Assignment> for Assigned {
     }
 }
 
+/// The digest of a whole assignment, for tests. Both ends update theirs incrementally.
 #[must_use]
 pub fn digest<'a>(monitors: impl IntoIterator<Item = &'a Assigned>) -> AssignmentDigest {
     let mut digest = AssignmentDigest::EMPTY;

@@ -263,19 +263,6 @@ pub enum RefusedWhy {
     Invalid,
 }
 
-impl RefusedWhy {
-    /// The label in logs and metrics.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::MonitorGone => "monitor_gone",
-            Self::TooOld => "too_old",
-            Self::ClockOff => "clock_off",
-            Self::Invalid => "invalid",
-        }
-    }
-}
-
 /// Why a session will end.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum CloseReason {

@@ -549,7 +549,7 @@ fn evaluate(
         truncated: response.truncated,
         took,
     };
-    let verdict = assertion::judge_masked(spec, &checked_response, secrets);
+    let verdict = assertion::judge(spec, &checked_response, secrets);
     let excerpt = if verdict.outcome.is_down() {
         text::excerpt(response, secrets)
     } else {

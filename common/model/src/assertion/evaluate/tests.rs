@@ -1,6 +1,10 @@
 use super::*;
 use crate::monitor::{HttpDraft, Known, MonitorDraft};
 
+fn judge(spec: &HttpSpec, response: &CheckedResponse<'_>) -> Verdict {
+    super::judge(spec, response, &SentSecrets::default())
+}
+
 fn spec(http: HttpDraft) -> HttpSpec {
     let draft = MonitorDraft {
         name: Some("api".into()),

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::compare::{self, Mismatch, Operand};
 use super::number::Decimal;
-use super::{Held, JsonAssertion, JsonOp, cut_masked};
+use super::{JsonAssertion, JsonOp, cut_masked};
 use crate::assertion::white_space::step;
 use crate::redact::SentSecrets;
 
@@ -13,7 +13,7 @@ const NAME_KEYS: [&str; 2] = ["name", "id"];
 
 /// Why an assertion failed.
 #[derive(Debug, Eq, PartialEq)]
-pub(in crate::assertion) struct Violation {
+pub(crate) struct Violation {
     /// For example `got false at $.checks[1].up`.
     pub(in crate::assertion) text: String,
     /// Empty if there is no advice.
@@ -21,23 +21,8 @@ pub(in crate::assertion) struct Violation {
 }
 
 impl JsonAssertion {
-    /// Evaluates the assertion against a document.
-    #[must_use]
-    pub fn judge(&self, document: &Value) -> Held {
-        let nodes = self.path.query(document).all();
-        match self.failures(&nodes).next() {
-            Some((node, _)) => Held::Was(cut_masked(&node.to_string(), &SentSecrets::default())),
-            None if nodes.is_empty() && self.op != JsonOp::Missing => Held::NothingSelected,
-            None => Held::Yes,
-        }
-    }
-
-    /// Like [`Self::judge`], but describes the failure, with `secrets` masked.
-    pub(in crate::assertion) fn violation(
-        &self,
-        document: &Value,
-        secrets: &SentSecrets,
-    ) -> Option<Violation> {
+    /// Evaluates the assertion against a document, and describes a failure with `secrets` masked.
+    pub(crate) fn violation(&self, document: &Value, secrets: &SentSecrets) -> Option<Violation> {
         let nodes = self.path.query(document).all();
         if nodes.is_empty() && self.op != JsonOp::Missing {
             return Some(Violation {

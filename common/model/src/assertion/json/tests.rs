@@ -3,12 +3,14 @@ use serde_json::json;
 
 use super::*;
 
-fn evaluate(text: &str, document: &Value) -> Held {
-    JsonAssertion::parse(text).unwrap().judge(document)
+/// The description of the failure, if the assertion fails.
+fn evaluate(text: &str, document: &Value) -> Option<String> {
+    let assertion = JsonAssertion::parse(text).unwrap();
+    Some(assertion.violation(document, &SentSecrets::default())?.text)
 }
 
 fn holds(text: &str, document: &Value) -> bool {
-    evaluate(text, document) == Held::Yes
+    evaluate(text, document).is_none()
 }
 
 #[test]
@@ -32,14 +34,17 @@ fn at_least_one_node_must_be_selected_and_all_must_pass() {
     let document = json!({"checks": [{"up": true}, {"up": false}], "none": []});
     assert_eq!(
         evaluate("$.checks[*].up == true", &document),
-        Held::Was("false".into())
+        Some("got false at $.checks[1].up".into())
     );
     assert!(holds("$.checks[0].up == true", &document));
     assert_eq!(
         evaluate("$.none[*] == true", &document),
-        Held::NothingSelected
+        Some("path not found".into())
     );
-    assert_eq!(evaluate("$.missing != 1", &document), Held::NothingSelected);
+    assert_eq!(
+        evaluate("$.missing != 1", &document),
+        Some("path not found".into())
+    );
 }
 
 #[test]
@@ -454,7 +459,7 @@ proptest! {
     #[test]
     fn almost_valid_input_never_panics(text in r#"\$[\[\]().?@*,:&|!<>='"\\ a0$-]{0,60} (==|contains|exists|matches|in|missing|length >) [0-9a"\[\]]{0,4}"#) {
         if let Ok(assertion) = JsonAssertion::parse(&text) {
-            let _ = assertion.judge(&json!({"a": [0, {"a": "a"}], "0": null}));
+            let _ = assertion.violation(&json!({"a": [0, {"a": "a"}], "0": null}), &SentSecrets::default());
             prop_assert_eq!(JsonAssertion::parse(assertion.as_str()), Ok(assertion.clone()));
         }
     }

@@ -188,7 +188,10 @@ fn database_checks_have_stable_hashes_and_need_an_agent_that_supports_them() {
             ..draft(HttpDraft::default())
         });
         assert_eq!(spec.meaning().0, hash, "{name}");
-        assert_eq!(spec.kind.lacks(&["http", "tcp"]), Some(name));
+        assert_eq!(
+            spec.kind.missing_capability(false, &["http", "tcp"]),
+            Some(name)
+        );
     }
 }
 
@@ -387,8 +390,16 @@ fn each_newer_option_changes_the_hash_and_needs_its_capability() {
             kind: Some(kind),
             ..draft(HttpDraft::default())
         });
-        assert_eq!(spec.kind.lacks(&["http", "grpc", "domain"]), capability);
-        assert_eq!(spec.kind.lacks(crate::monitor::CAPABILITIES), None);
+        assert_eq!(
+            spec.kind
+                .missing_capability(false, &["http", "grpc", "domain"]),
+            capability
+        );
+        assert_eq!(
+            spec.kind
+                .missing_capability(false, crate::monitor::CAPABILITIES),
+            None
+        );
         assert!(!seen.contains(&spec.meaning()), "{spec:?}");
         seen.push(spec.meaning());
     }
@@ -432,7 +443,10 @@ fn the_hash_of_a_domain_check_is_stable_and_excludes_its_thresholds() {
         ..draft(HttpDraft::default())
     });
     assert_eq!(monitor.meaning(), CheckHash(0x29e5_f51b_fcae_5c9c));
-    assert_eq!(monitor.kind.lacks(&["http", "dns"]), Some("domain"));
+    assert_eq!(
+        monitor.kind.missing_capability(false, &["http", "dns"]),
+        Some("domain")
+    );
 }
 
 #[test]

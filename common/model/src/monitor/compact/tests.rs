@@ -48,7 +48,7 @@ fn a_compact_monitor_has_the_properties_of_the_original() {
         assert_eq!(ours.kind.as_str(), theirs.kind.as_str());
         assert_eq!(ours.kind.host(), theirs.kind.host());
         assert_eq!(ours.kind.target(), theirs.kind.target());
-        let missing = theirs.missing_capability(false, &[]);
+        let missing = missing_capability(&theirs.kind, theirs.invert, false, &[]);
         assert_eq!(ours.missing_capability(false, &[]), missing);
         assert!(!format!("{compact:?}").contains("hunter2"));
     }

@@ -162,19 +162,6 @@ impl OptionsDraft {
         options
     }
 
-    /// Applies the address policy to a server, unless connections go to another address.
-    pub fn check_server(
-        &self,
-        field: &str,
-        server: &HostPort,
-        policy: Option<&AddressPolicy>,
-        problems: &mut Problems,
-    ) {
-        if let Some(policy) = policy.filter(|_| !self.has_connect_to()) {
-            check_host(field, &server.host(), policy, problems);
-        }
-    }
-
     /// Rejects `resolver`, for a check type that does not connect to its target's hostname.
     pub(super) fn reject_resolver(&self, remedy: &str, problems: &mut Problems) {
         if non_empty(self.resolver.as_deref()).is_some() {

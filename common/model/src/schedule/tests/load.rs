@@ -131,7 +131,7 @@ fn a_recurring_cpu_shortage_is_reported_until_it_ends() {
         wall: crate::time::Time::EPOCH,
         monotonic: secs(seconds),
     };
-    let mut scheduler = Scheduler::new(Limits::default());
+    let mut scheduler = Scheduler::new(Limits::default(), SCRIPTS_DEFAULT);
     scheduler.record_cpu_shortage(at(1));
     assert_eq!(scheduler.overload(at(11)), None);
     scheduler.record_cpu_shortage(at(11));

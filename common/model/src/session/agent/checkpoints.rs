@@ -110,13 +110,7 @@ impl Checkpoints {
 
     /// The final writes before the process exits.
     #[must_use]
-    pub fn at_shutdown(agent: &AgentEnd, now: Time) -> Vec<Checkpoint> {
-        Self::at_shutdown_as(agent, now)
-    }
-
-    /// Like [`Checkpoints::at_shutdown`], with the monitors in either form.
-    #[must_use]
-    pub fn at_shutdown_as<M: From<CompactAssignment>>(
+    pub fn at_shutdown<M: From<CompactAssignment>>(
         agent: &AgentEnd,
         now: Time,
     ) -> Vec<Checkpoint<M>> {

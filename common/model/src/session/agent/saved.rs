@@ -53,11 +53,6 @@ pub(super) enum Contact {
 
 impl AgentEnd {
     /// The assignment to save, unless there is none or the agent has been rejected.
-    #[must_use]
-    pub fn assignment_to_save(&self, now: Time) -> Option<SavedAssignment> {
-        self.saved_assignment(now)
-    }
-
     pub(super) fn saved_assignment<M: From<CompactAssignment>>(
         &self,
         now: Time,

@@ -87,8 +87,8 @@ fn a_value_is_encoded_for_its_position() {
 
     let assertion = render("json $.a == \"{{v}}\"", value).unwrap();
     let document = serde_json::json!({ "a": value });
-    let held = assertion.json[0].judge(&document);
-    assert_eq!(held, crate::assertion::Held::Yes);
+    let violation = assertion.json[0].violation(&document, &Default::default());
+    assert!(violation.is_none());
     let basic = render("basic {{v}}:", "ann:a:b").unwrap().basic.unwrap();
     assert_eq!((&*basic.user, basic.password.expose()), ("ann", "a:b"));
 }

@@ -121,6 +121,9 @@ fn the_client_secret_is_masked_in_every_form_that_is_sent() {
 fn older_agents_abstain() {
     let kind = crate::monitor::KindDraft::from(draft(|_| {})).check(None);
     let kind = kind.unwrap();
-    assert_eq!(kind.lacks(&["http"]), Some(CAPABILITY));
-    assert_eq!(kind.lacks(crate::monitor::CAPABILITIES), None);
+    assert_eq!(kind.missing_capability(false, &["http"]), Some(CAPABILITY));
+    assert_eq!(
+        kind.missing_capability(false, crate::monitor::CAPABILITIES),
+        None
+    );
 }

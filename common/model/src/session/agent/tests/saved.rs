@@ -217,7 +217,7 @@ fn a_saved_assignment_is_not_overwritten_before_it_is_used_or_replaced() {
     let fixture = restart(&Fixture::connected(), at(10));
     let written = write(&mut Checkpoints::default(), &fixture, at(10), true);
     assert_eq!(written, [("results", 0)]);
-    let last = Checkpoints::at_shutdown(&fixture.end, at(10));
+    let last: Vec<Checkpoint> = Checkpoints::at_shutdown(&fixture.end, at(10));
     assert_eq!(last, [Checkpoint::Results(Vec::new())]);
 }
 
