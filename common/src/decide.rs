@@ -38,7 +38,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_model::id::{AgentId, Epoch};
-use vigilmon_model::monitor::{CheckHash, CompactMonitor, Monitor};
+use vigilmon_model::monitor::{CheckHash, CompactMonitor};
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::Outcome;
 use vigilmon_model::result::CheckResult;
@@ -95,7 +95,7 @@ mod warnings;
 #[cfg(test)]
 mod tests;
 
-pub use advice::{advice, all_advice, detection_bound, detection_time};
+pub use advice::{all_advice, detection_bound, detection_time};
 pub use advice::{current_advice, quorum_advice};
 pub use backstop::Unreported;
 pub use constants::Constants;
@@ -199,25 +199,7 @@ const STEPS_MAX: usize = 5;
 impl MonitorState {
     /// Restores the stored state. An active monitor is `Unknown` until votes arrive.
     #[must_use]
-    pub fn new(monitor: &Monitor, durable: Durable, epoch: Epoch, now: Time) -> Self {
-        Self::with_constants(monitor, durable, epoch, Arc::default(), now)
-    }
-
-    #[must_use]
-    pub fn with_constants(
-        monitor: &Monitor,
-        durable: Durable,
-        epoch: Epoch,
-        constants: Arc<Constants>,
-        now: Time,
-    ) -> Self {
-        let monitor = CompactMonitor::shared(monitor);
-        Self::sharing(&monitor, durable, epoch, constants, now)
-    }
-
-    /// Like [`Self::with_constants`], without a copy of the monitor.
-    #[must_use]
-    pub fn sharing(
+    pub fn new(
         monitor: &Arc<CompactMonitor>,
         mut durable: Durable,
         epoch: Epoch,

@@ -62,7 +62,7 @@ pub use output::{last_output_line, output_excerpt, stored_output};
 pub use ping::{AGENT_MAX, MESSAGE_MAX, Method, Ping, RID_MAX, Signal, failure_message, is_rid};
 pub use report::{Report, Unclear};
 pub use schedule::{Cron, Expected, InvalidSchedule, Schedule, Spelling, TIME_ZONE_DEFAULT};
-pub use slug::{is_slug, slug, slug_in_url, slug_taken};
+pub use slug::{slug, slug_in_url, slug_taken};
 pub use state::HeartbeatState;
 pub use token::is_uuid;
 pub use token::{

@@ -182,22 +182,9 @@ pub fn name_list(names: &[impl ToString]) -> String {
     }
 }
 
-/// Describes the objects that deliver to a channel. Any of them prevents its removal, because
-/// dropping the reference would lose notifications.
+/// Describes the objects that deliver to a channel. `monitors` has the names of the monitors that
+/// do. Any of them prevents its removal, because dropping the reference would lose notifications.
 pub fn channel_users<'a>(
-    id: ChannelId,
-    routes: impl Iterator<Item = &'a Route>,
-    monitors: impl Iterator<Item = &'a Arc<Monitor>>,
-    heartbeats: impl Iterator<Item = &'a Arc<Heartbeat>>,
-    channels: impl Iterator<Item = &'a Channel>,
-) -> Vec<String> {
-    let monitors = monitors.filter(|m| m.spec.notify.contains(&id));
-    let monitors = monitors.map(|m| &m.spec.name);
-    describe_channel_users(id, routes, monitors, heartbeats, channels)
-}
-
-/// As [`channel_users`], given the names of the monitors that deliver to the channel.
-pub fn describe_channel_users<'a>(
     id: ChannelId,
     routes: impl Iterator<Item = &'a Route>,
     monitors: impl Iterator<Item = &'a Name>,

@@ -33,7 +33,7 @@ pub use links::{Text, parts};
 pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};
 pub use post::post_text;
 pub(crate) use post::public_text;
-pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, notices, open_notice, text};
+pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, text};
 pub use status::{EntryStatus, Inactivity};
 pub use status::{PageEntryStatus, PublicStatus};
 

@@ -27,7 +27,8 @@ pub fn current_advice(spec: &MonitorSpec, view: Option<&View>) -> String {
     warnings.join("; also, ")
 }
 
-/// Like [`advice`], for the regions that can currently check the monitor.
+/// A warning about a risky quorum setting, with the fix, for the regions that can currently check
+/// the monitor.
 #[must_use]
 pub fn quorum_advice(spec: &MonitorSpec, view: Option<&View>) -> Option<String> {
     let eligible = view.map_or(spec.regions.len(), View::eligible_regions);
@@ -42,12 +43,6 @@ pub fn quorum_advice(spec: &MonitorSpec, view: Option<&View>) -> Option<String> 
         }
         quorum => risk(spec, quorum.ok()?).map(str::to_owned),
     }
-}
-
-/// A warning about a risky quorum setting, with the fix.
-#[must_use]
-pub fn advice(spec: &MonitorSpec) -> Option<&'static str> {
-    risk(spec, Quorum::new(spec.quorum, spec.regions.len()).ok()?)
 }
 
 fn risk(spec: &MonitorSpec, quorum: Quorum) -> Option<&'static str> {

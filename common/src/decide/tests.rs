@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vigilmon_model::certificate::{Expiry, Revocation, Validity};
 use vigilmon_model::id::MonitorId;
-use vigilmon_model::monitor::{Kind, MonitorSpec, Severity};
+use vigilmon_model::monitor::{Kind, Monitor, MonitorSpec, Severity};
 use vigilmon_model::name::Name;
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::quorum::Policy;
@@ -124,6 +124,16 @@ fn monitor(regions: usize) -> Monitor {
     }
 }
 
+fn new_state(monitor: &Monitor, durable: Durable, epoch: Epoch, now: Time) -> MonitorState {
+    MonitorState::new(
+        &CompactMonitor::shared(monitor),
+        durable,
+        epoch,
+        Arc::default(),
+        now,
+    )
+}
+
 fn kind(url: &str) -> Kind {
     Kind::Http(Box::new(vigilmon_model::monitor::HttpSpec::to(
         url.parse().unwrap(),
@@ -202,7 +212,7 @@ impl World {
     fn without_agents(monitor: Monitor, durable: Durable) -> Self {
         let now = Time::from_secs(BEGIN);
         Self {
-            state: MonitorState::new(&monitor, durable, epoch(), now),
+            state: new_state(&monitor, durable, epoch(), now),
             monitor,
             now,
             effects: Vec::new(),
@@ -216,7 +226,7 @@ impl World {
     /// Simulates a coordinator restart, which keeps only the durable state.
     fn restart(&mut self) {
         let durable = self.state.durable();
-        let restarted = MonitorState::new(&self.monitor, durable, epoch(), self.now);
+        let restarted = new_state(&self.monitor, durable, epoch(), self.now);
         for (kind, open) in std::mem::replace(&mut self.state, restarted).partial_warnings() {
             self.state.restore_partial_warning(kind, open.clone());
         }

@@ -107,17 +107,7 @@ pub fn quorum_warning(spec: &MonitorSpec, with_agents: &BTreeSet<Region>) -> Opt
 
 /// A warning if `region` has no agent although some of the active `monitors` use it.
 #[must_use]
-pub fn vacancy_warning<'a>(
-    region: &Region,
-    monitors: impl Iterator<Item = &'a MonitorSpec>,
-    with_agents: &BTreeSet<Region>,
-) -> Option<String> {
-    vacancy_warning_for(region, monitors, with_agents)
-}
-
-/// As [`vacancy_warning`], for specifications that are built one at a time.
-#[must_use]
-pub fn vacancy_warning_for(
+pub fn vacancy_warning(
     region: &Region,
     monitors: impl Iterator<Item = impl Borrow<MonitorSpec>>,
     with_agents: &BTreeSet<Region>,

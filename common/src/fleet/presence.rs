@@ -152,17 +152,6 @@ impl Presence {
         let region = region.clone();
         Some(Effect::Lost { region, since })
     }
-
-    #[must_use]
-    pub fn next_wake(&self) -> Option<Time> {
-        let deadline = |state: &RegionPresence| {
-            let since = state
-                .empty_since
-                .filter(|_| state.monitors > 0 && !state.is_reported)?;
-            Some((since + LOST_AFTER).max(self.warm_up_end))
-        };
-        self.regions.values().filter_map(deadline).min()
-    }
 }
 
 #[cfg(test)]
@@ -188,7 +177,6 @@ mod tests {
     fn a_region_without_agents_for_a_minute_is_lost_once() {
         let mut presence = running();
         assert!(presence.on(&east(), Input::Agents(0), at(1000)).is_empty());
-        assert_eq!(presence.next_wake(), Some(at(1060)));
         assert!(presence.due(at(1059)).is_empty());
         let lost = Effect::Lost {
             region: east(),
@@ -196,7 +184,6 @@ mod tests {
         };
         assert_eq!(presence.due(at(1060)), [lost]);
         assert!(presence.due(at(5000)).is_empty());
-        assert_eq!(presence.next_wake(), None);
         let back = Effect::Back { region: east() };
         assert_eq!(presence.on(&east(), Input::Agents(1), at(5001)), [back]);
     }

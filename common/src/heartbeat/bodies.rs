@@ -13,9 +13,8 @@ use super::BODIES_TOTAL_MAX;
 #[derive(Clone, Debug)]
 pub struct Bodies {
     kept: BTreeMap<u64, (MonitorId, u32)>,
-    total: u64,
+    pub(super) total: u64,
     max: u64,
-    dropped: u64,
 }
 
 impl Default for Bodies {
@@ -38,7 +37,6 @@ impl Bodies {
             kept: BTreeMap::new(),
             total: 0,
             max,
-            dropped: 0,
         }
     }
 
@@ -58,7 +56,6 @@ impl Bodies {
                 break;
             };
             self.total = self.total.saturating_sub(size.into());
-            self.dropped += 1;
             evicted.push((owner, oldest));
         }
         evicted
@@ -76,18 +73,6 @@ impl Bodies {
     pub fn oldest(&self) -> Option<(MonitorId, u64)> {
         let (seq, (owner, _)) = self.kept.first_key_value()?;
         Some((*owner, *seq))
-    }
-
-    /// The total size, in bytes.
-    #[must_use]
-    pub const fn total(&self) -> u64 {
-        self.total
-    }
-
-    /// The number of evictions since startup.
-    #[must_use]
-    pub const fn dropped(&self) -> u64 {
-        self.dropped
     }
 
     fn insert(&mut self, seq: u64, heartbeat: MonitorId, size: u32) {

@@ -2,7 +2,7 @@
 //! taken.
 
 use percent_encoding::{CONTROLS, utf8_percent_encode};
-use vigilmon_model::name::{Class, Name, composed};
+use vigilmon_model::name::{Class, composed};
 use vigilmon_model::problem::Problem;
 
 /// Lowercases and normalizes a name, and joins its runs of letters, digits and marks with `-`.
@@ -31,12 +31,6 @@ pub fn slug(name: &str) -> String {
     composed(&lower).into_owned()
 }
 
-/// Whether `text` is a valid name and its own slug.
-#[must_use]
-pub fn is_slug(text: &str) -> bool {
-    slug(text) == text && Name::parse(text).is_ok()
-}
-
 /// Percent-encodes a slug's non-ASCII characters.
 #[must_use]
 pub fn slug_in_url(slug: &str) -> String {
@@ -61,8 +55,14 @@ pub fn slug_taken(name: &str, other: &str) -> Problem {
 mod tests {
     use percent_encoding::percent_decode_str;
     use proptest::prelude::*;
+    use vigilmon_model::name::Name;
 
     use super::*;
+
+    /// Whether `text` is a valid name and its own slug.
+    fn is_slug(text: &str) -> bool {
+        slug(text) == text && Name::parse(text).is_ok()
+    }
 
     #[test]
     fn slugs_keep_the_letters_of_any_script_in_lower_case() {
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn is_slug_accepts_only_canonical_slugs() {
+    fn only_a_canonical_slug_is_its_own_slug() {
         for good in [
             "a",
             "nightly-cleanup",

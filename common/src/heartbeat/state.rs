@@ -63,19 +63,7 @@ impl HeartbeatState {
     /// Restores the stored state. The caller must then replay the pings stored since, in order,
     /// then send [`Input::Downtime`] for the restart, and only then ticks.
     #[must_use]
-    pub fn new(heartbeat: &Heartbeat, durable: Durable, epoch: Epoch, now: Time) -> Self {
-        Self::restore(
-            heartbeat,
-            (durable, None),
-            epoch,
-            &Constants::default(),
-            now,
-        )
-    }
-
-    /// Like [`Self::new`], with the stored disruptions and the configured flapping hold.
-    #[must_use]
-    pub fn restore(
+    pub fn new(
         heartbeat: &Heartbeat,
         (durable, disruptions): (Durable, Option<Disruptions>),
         epoch: Epoch,

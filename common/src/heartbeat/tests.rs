@@ -105,7 +105,13 @@ struct World {
 impl World {
     fn begin(draft: &HeartbeatDraft, now: Time) -> Self {
         let heartbeat = heartbeat(draft, now);
-        let state = HeartbeatState::new(&heartbeat, Durable::default(), epoch(), now);
+        let state = HeartbeatState::new(
+            &heartbeat,
+            (Durable::default(), None),
+            epoch(),
+            &Default::default(),
+            now,
+        );
         Self {
             now,
             heartbeat,
@@ -257,7 +263,7 @@ impl World {
     /// Simulates a crash: reloads the committed state and replays the pings stored since.
     fn restart(&mut self) {
         let committed = (self.committed.clone(), self.disruptions.clone());
-        self.state = HeartbeatState::restore(
+        self.state = HeartbeatState::new(
             &self.heartbeat,
             committed,
             epoch(),

@@ -44,7 +44,7 @@ use crate::notify::{audience, matching, reminders, reroute, silenced, steps};
 
 mod outage;
 
-pub use outage::{outage_channels, outage_recipients};
+pub use outage::outage_channels;
 
 /// The acknowledgment of a system incident. It only stops pages, so webhooks do not receive it and
 /// the outbox does not copy it.

@@ -61,24 +61,12 @@ impl From<minijinja::Error> for TemplateError {
     }
 }
 
-/// Renders the body for an event. Returns `None` if the output is blank, which means that nothing
-/// is sent.
+/// Renders the body of a request with this `Content-Type` header. Returns `None` if the output is
+/// blank, which means that nothing is sent.
 ///
 /// # Errors
 /// The template fails, or exceeds a limit.
 pub fn render(
-    source: &str,
-    body: &Body,
-    message: &Message,
-) -> Result<Option<String>, TemplateError> {
-    render_as(None, source, body, message)
-}
-
-/// As [`render`], for a request with this `Content-Type` header.
-///
-/// # Errors
-/// The template fails, or exceeds a limit.
-pub fn render_as(
     content_type: Option<&str>,
     source: &str,
     body: &Body,
@@ -176,7 +164,7 @@ fn try_samples(source: &str, content_type: Option<&str>) -> Result<(), TemplateE
     for body in samples::all() {
         let failed =
             |why: String| TemplateError(format!("cannot render event {}: {why}", body.event));
-        let text = render_as(content_type, source, &body, &sample_message(&body));
+        let text = render(content_type, source, &body, &sample_message(&body));
         let text = text.map_err(|error| failed(error.0))?;
         if let Some(text) = text.filter(|_| syntax == Syntax::Json) {
             serde_json::from_str::<IgnoredAny>(&text)

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use vigilmon_model::time::Time;
 
 use crate::incident::Incident;
-use crate::notify::routing::Routing;
 
 pub mod disk;
 pub mod lost_commits;
@@ -21,8 +20,6 @@ pub mod timers;
 /// What a leader has in memory, and can still use after its store has failed.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
-    /// Channels, routes and silences.
-    pub routing: Arc<Routing>,
     /// The open incidents.
     pub incidents: Vec<Arc<Incident>>,
     /// The type and name of each monitor, heartbeat, channel and route, such as `monitor api`.

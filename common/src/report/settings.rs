@@ -123,7 +123,7 @@ pub struct ReportSettings {
 }
 
 impl ReportSettings {
-    /// A report on all monitors at the default time.
+    /// A report on all monitors at the default time, for tests.
     #[must_use]
     pub const fn new(every: Frequency) -> Self {
         Self {

@@ -12,7 +12,7 @@ use super::*;
 use crate::notify::channel::{Channel, ChannelKind, check_fallback};
 use crate::notify::route::RouteNames;
 use crate::notify::zone::Zone;
-use crate::references::{describe_channel_users, override_users};
+use crate::references::{channel_users, override_users};
 use crate::silence::SilenceDraft;
 
 mod feed;
@@ -530,8 +530,7 @@ fn references_prevent_removal_and_conversion() {
     assert!(convert("b", now).is_empty() && convert("c", later).is_empty());
 
     for name in ["a", "b"] {
-        let users =
-            describe_channel_users(id(name), [].iter(), [].iter(), [].iter(), channels.values());
+        let users = channel_users(id(name), [].iter(), [].iter(), [].iter(), channels.values());
         assert_eq!(users, ["rotation `r`"]);
     }
     let users = |at| override_users(id("c"), channels, overrides, at);

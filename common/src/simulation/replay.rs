@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_model::id::Epoch;
-use vigilmon_model::monitor::{Monitor, MonitorSpec};
+use vigilmon_model::monitor::{CompactMonitor, Monitor, MonitorSpec};
 use vigilmon_model::name::Region;
 use vigilmon_model::quorum::{Policy, Quorum};
 use vigilmon_model::time::Time;
@@ -49,8 +49,8 @@ impl Replay {
         };
         let (durable, constants) = (Durable::default(), Arc::clone(constants));
         Self {
-            state: MonitorState::with_constants(
-                &monitor,
+            state: MonitorState::new(
+                &CompactMonitor::shared(&monitor),
                 durable,
                 Epoch::default(),
                 constants,

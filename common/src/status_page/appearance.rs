@@ -89,14 +89,8 @@ impl Logo {
 pub struct Accent([u8; 3]);
 
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum InvalidAccent {
-    /// Not a hexadecimal color.
-    #[error("`{0}` is not a valid color; use '#RRGGBB', such as '#1f5f8b'")]
-    Format(String),
-    /// Never returned, because every color is accepted.
-    #[error("the color has too little contrast with white text; use a darker one, such as '{0}'")]
-    Light(Accent),
-}
+#[error("`{0}` is not a valid color; use '#RRGGBB', such as '#1f5f8b'")]
+pub struct InvalidAccent(String);
 
 impl Accent {
     /// Parses `#RRGGBB` or `#RGB`. The `#` is optional.
@@ -113,7 +107,7 @@ impl Accent {
         match digits.as_deref() {
             Some(&[r, g, b]) => Ok(Self([r * 17, g * 17, b * 17])),
             Some(&[r, s, g, h, b, c]) => Ok(Self([r * 16 + s, g * 16 + h, b * 16 + c])),
-            _ => Err(InvalidAccent::Format(excerpt(text))),
+            _ => Err(InvalidAccent(excerpt(text))),
         }
     }
 

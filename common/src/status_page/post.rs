@@ -1,7 +1,6 @@
 //! Posts: the updates that an operator publishes on a status page.
 //!
-//! The released functions here group posts as if none had a title. [`super::notice`] has the rules
-//! that pages follow.
+//! [`super::notice`] groups them into notices.
 
 use vigilmon_model::name::composed;
 use vigilmon_model::problem::Problems;
@@ -54,25 +53,6 @@ impl PostStatus {
             Self::Resolved => "resolved",
         }
     }
-}
-
-/// Groups posts into notices, newest notice first. The posts of each are in chronological order.
-#[must_use]
-pub fn notices(posts: &[Post]) -> Vec<&[Post]> {
-    let mut notices: Vec<_> = posts.split_inclusive(is_end).collect();
-    notices.reverse();
-    notices
-}
-
-/// The unresolved notice, if any.
-#[must_use]
-pub fn open_notice(posts: &[Post]) -> Option<&[Post]> {
-    let open = posts.rsplit(is_end).next();
-    open.filter(|open| !open.is_empty())
-}
-
-fn is_end(post: &Post) -> bool {
-    post.status == PostStatus::Resolved
 }
 
 /// Validates and trims the text of a post, and normalizes its line endings.

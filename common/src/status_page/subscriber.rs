@@ -175,12 +175,7 @@ impl Subscribers {
         (token.matches(subscriber) && !subscriber.is_expired(now)).then_some(subscriber)
     }
 
-    /// All subscribers, sorted by address.
-    pub fn sorted(&self) -> impl Iterator<Item = &Subscriber> {
-        self.sorted_after("")
-    }
-
-    /// The part of [`Self::sorted`] that sorts after `address`.
+    /// The subscribers after `address`, sorted by address.
     pub fn sorted_after(&self, address: &str) -> impl Iterator<Item = &Subscriber> {
         self.by_email
             .range((Excluded(Email::bound(address)), Unbounded))

@@ -279,32 +279,6 @@ fn links_of_a_post_are_found_and_nothing_is_lost() {
 }
 
 #[test]
-fn posts_up_to_a_resolved_one_are_a_notice() {
-    use PostStatus::{Investigating, Monitoring, Resolved};
-    let posts = |all: &[PostStatus]| -> Vec<Post> {
-        let post = |(status, number): (&PostStatus, u64)| Post {
-            number,
-            at: Time::EPOCH,
-            status: *status,
-            text: String::new(),
-        };
-        all.iter().zip(1..).map(post).collect()
-    };
-    let numbers = |all: &[PostStatus]| {
-        let posts = posts(all);
-        let of = |notice: &[Post]| notice.iter().map(|post| post.number).collect::<Vec<_>>();
-        let all: Vec<_> = notices(&posts).into_iter().map(of).collect();
-        (all, open_notice(&posts).map(of))
-    };
-    assert_eq!(numbers(&[]), (vec![], None));
-    assert_eq!(
-        numbers(&[Investigating, Resolved, Resolved, Investigating, Monitoring]),
-        (vec![vec![4, 5], vec![3], vec![1, 2]], Some(vec![4, 5]))
-    );
-    assert_eq!(numbers(&[Investigating, Resolved]).1, None);
-}
-
-#[test]
 fn post_text_is_normalized() {
     assert_eq!(text(" a\r\nb\r").unwrap(), "a\nb");
     assert!(text("\n").unwrap_err().contains("empty"));

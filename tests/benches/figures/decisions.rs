@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use prost::Message;
 use vigilmon_common::decide::{AgentStatus, Durable, Input, MonitorState};
 use vigilmon_common::id::{AgentId, Epoch, MonitorId};
-use vigilmon_common::monitor::{HttpDraft, Known, Monitor, MonitorDraft};
+use vigilmon_common::monitor::{CompactMonitor, HttpDraft, Known, Monitor, MonitorDraft};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
 use vigilmon_common::time::Time;
@@ -56,9 +56,10 @@ fn measure(name: &str, outcome: &Outcome) {
     );
     let agents = [1, 2, 3].map(|n| AgentId::from_bytes([n; 16]));
     let mut state = MonitorState::new(
-        &monitor,
+        &CompactMonitor::shared(&monitor),
         Durable::default(),
         Epoch::from_bytes([1; 16]),
+        Arc::default(),
         now,
     );
     for (agent, region) in agents.into_iter().zip(monitor.spec.regions.clone()) {

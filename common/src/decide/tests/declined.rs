@@ -149,9 +149,13 @@ fn there_is_no_detection_time_if_all_regions_decline() {
 fn a_majority_of_two_regions_is_advised_to_add_a_third() {
     let mut spec = monitor(2).spec;
     let ending = "sends no alert by default; add a third region";
-    assert!(advice(&spec).unwrap().ends_with(ending));
+    assert!(quorum_advice(&spec, None).unwrap().ends_with(ending));
     spec.quorum = Policy::All;
-    assert!(advice(&spec).unwrap().contains("use `majority`"));
+    assert!(
+        quorum_advice(&spec, None)
+            .unwrap()
+            .contains("use `majority`")
+    );
 }
 
 #[test]

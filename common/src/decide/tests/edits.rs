@@ -258,10 +258,7 @@ fn a_monitor_that_is_created_paused_stores_the_time_of_the_pause_once() {
     let created = Time::from_secs(BEGIN);
     let mut durable = Durable::default();
     for (now, saves) in [(created, true), (created + secs(60), false)] {
-        let (mut state, mut effects) = (
-            MonitorState::new(&paused, durable, epoch(), now),
-            Vec::new(),
-        );
+        let (mut state, mut effects) = (new_state(&paused, durable, epoch(), now), Vec::new());
         state.on(Input::Saved(&paused), now, &mut effects).unwrap();
         assert_eq!(effects.iter().any(|it| matches!(it, Effect::Save)), saves);
         assert_eq!(state.status_summary().since, created);

@@ -255,7 +255,7 @@ fn ids_differ_after_a_restore() {
         let now = Time::from_secs(BEGIN);
         let epoch = Epoch::from_bytes([epoch; 16]);
         let mut world = World::without_results(monitor.clone());
-        world.state = MonitorState::new(&monitor, Durable::default(), epoch, now);
+        world.state = new_state(&monitor, Durable::default(), epoch, now);
         world.set_status(0, AgentStatus::Connected);
         world.report(0, &down());
         world.advance(secs(1));

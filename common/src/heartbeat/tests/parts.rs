@@ -67,12 +67,12 @@ fn the_oldest_bodies_are_evicted_at_the_size_limit() {
         ],
     );
     assert!(bodies.keep(12, id(2), 300).is_empty());
-    assert_eq!(bodies.total(), 1_000);
+    assert_eq!(bodies.total, 1_000);
     assert_eq!(bodies.keep(13, id(2), 500), [(id(1), 5), (id(1), 9)]);
-    assert_eq!((bodies.total(), bodies.dropped()), (800, 2));
+    assert_eq!(bodies.total, 800);
     bodies.forget(12);
     bodies.forget(12);
-    assert_eq!((bodies.total(), bodies.dropped()), (500, 2));
+    assert_eq!(bodies.total, 500);
 }
 
 #[test]

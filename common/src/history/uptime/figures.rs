@@ -70,8 +70,6 @@ pub struct Daily {
     pub days: Vec<Uptime>,
     /// Newest first.
     pub outages: Vec<Outage>,
-    /// The uninterrupted periods of those outages, oldest first.
-    pub periods: Vec<OutagePeriod>,
 }
 
 /// A period in which an incident was global outside maintenance. An incident has several if it narrows

@@ -92,13 +92,6 @@ impl<'a> UptimeAt<'a> {
             .collect()
     }
 
-    /// Like [`Self::of`], for each of the last `days` days up to today.
-    #[must_use]
-    pub fn daily(&self, id: MonitorId, created: Time, evaluation: Judged, days: u32) -> Daily {
-        self.monitor_view(id, created, evaluation)
-            .daily(&self.ran, days)
-    }
-
     /// When a monitor or heartbeat was up, down or unobserved within a window.
     #[must_use]
     pub fn timeline(
@@ -277,7 +270,6 @@ impl MonitorView {
                 .map(|back| self.measure(ran, day(back)))
                 .collect(),
             outages: self.outages(whole),
-            periods: self.periods(whole),
         }
     }
 

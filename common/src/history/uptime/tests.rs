@@ -493,7 +493,7 @@ proptest! {
         let all = world.observed();
         let maintenance = |_: MonitorId| world.windows.logged(now);
         let log = world.log.at(world.at(now)).excluding(&maintenance);
-        let daily = log.daily(ID, world.at(0), world.evaluation_state(), 2);
+        let daily = log.of_component(&[(ID, world.at(0), world.evaluation_state())], 2).unwrap().daily;
         let down = |parts: &mut dyn Iterator<Item = Duration>| parts.sum::<Duration>();
         prop_assert_eq!(down(&mut daily.days.iter().map(|day| day.down)), daily.whole.down);
         let real = (0..now).filter(|second| world.is_down(*second)).count();

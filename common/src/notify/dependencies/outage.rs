@@ -23,21 +23,12 @@ pub struct Outage {
 }
 
 impl Outage {
-    /// Returns `None` if the incident is not global, or has ended without a recovery.
+    /// Returns `None` if the incident is not global, or has ended without a recovery. `notify` is the
+    /// ancestor's own channel list, which can contain rotations.
     ///
     /// Silences and acknowledgments have no effect. Otherwise they would release the alerts of all dependents.
     #[must_use]
-    pub fn of(incident: &Incident, routing: &Routing, _now: Time) -> Option<Self> {
-        Self::with_notify(incident, &[], routing)
-    }
-
-    /// Like [`Self::of`], for an ancestor whose own channel list can contain rotations.
-    #[must_use]
-    pub fn with_notify(
-        incident: &Incident,
-        notify: &[ChannelId],
-        routing: &Routing,
-    ) -> Option<Self> {
+    pub fn of(incident: &Incident, notify: &[ChannelId], routing: &Routing) -> Option<Self> {
         if incident.scope != Scope::Global {
             return None;
         }

@@ -170,8 +170,8 @@ fn ancestor_incident(routing: &Routing, kinds: &[TransitionKind]) -> Incident {
 }
 
 /// The numbers of the outage's channels and of its escalation channels.
-fn covered(incident: &Incident, routing: &Routing, now: Time) -> Option<[Vec<u8>; 2]> {
-    let outage = Outage::of(incident, routing, now)?;
+fn covered(incident: &Incident, routing: &Routing) -> Option<[Vec<u8>; 2]> {
+    let outage = Outage::of(incident, &[], routing)?;
     let sets = [outage.channels, outage.escalation];
     Some(sets.map(|ids| ids.iter().map(|id| id.as_bytes()[0]).collect()))
 }
@@ -309,7 +309,7 @@ fn a_relapse_of_the_ancestor_explains_only_a_failure_that_began_after_its_recove
         let mut cause = ancestor_incident(&fixture.routing, &[Opened]);
         cause.up_spans.ended.push((at(100), at(111)));
         let mut router = fixture.router().clone();
-        router.outage = Outage::of(&cause, &fixture.routing, fixture.now);
+        router.outage = Outage::of(&cause, &[], &fixture.routing);
         let observed = Observed {
             passed_at: Some(passed_at),
             verified_at: None,
@@ -439,13 +439,13 @@ fn an_outage_lasts_while_the_incident_is_global_or_has_recovered() {
     let both = Some([vec![1], vec![2]]);
     for last in [Acknowledged, Resolved] {
         let incident = ancestor_incident(&routing, &[Opened, last]);
-        assert_eq!(covered(&incident, &routing, START), both);
+        assert_eq!(covered(&incident, &routing), both);
     }
     let narrowed = ancestor_incident(&routing, &[Opened, Narrowed]);
-    assert_eq!(covered(&narrowed, &routing, START), None);
+    assert_eq!(covered(&narrowed, &routing), None);
     let mut forced = ancestor_incident(&routing, &[Opened, Resolved]);
     forced.resolution = Some(Resolution::Forced);
-    assert_eq!(covered(&forced, &routing, START), None);
+    assert_eq!(covered(&forced, &routing), None);
 }
 
 #[test]
@@ -454,7 +454,7 @@ fn a_flapping_ancestor_recovers_when_it_is_up_and_not_when_its_incident_ends() {
     for kinds in [&[Opened][..], &[Opened, Resolved]] {
         let mut incident = ancestor_incident(&routing, kinds);
         incident.up_spans.since = Some(START + SECOND);
-        let outage = Outage::of(&incident, &routing, START).unwrap();
+        let outage = Outage::of(&incident, &[], &routing).unwrap();
         assert_eq!(outage.recovered_at, Some(START + SECOND));
     }
 }
@@ -467,9 +467,7 @@ fn a_silence_or_acknowledgment_does_not_change_what_an_ancestor_covers() {
         .push(silence_from_flags("for=1m", START).unwrap());
     for kinds in [&[Opened][..], &[Opened, Acknowledged]] {
         let incident = ancestor_incident(&routing, kinds);
-        for now in [START, START + SECOND * 60] {
-            assert_eq!(covered(&incident, &routing, now), Some([vec![1], vec![2]]));
-        }
+        assert_eq!(covered(&incident, &routing), Some([vec![1], vec![2]]));
     }
 }
 
@@ -481,7 +479,7 @@ fn an_undelivered_channel_is_not_covered_until_it_is_notified_of_a_new_scope() {
         step(incident, kind);
         plan::plan(incident, &[], &routing, START, &mut || 1).remove(0)
     };
-    let channels = |incident: &Incident| covered(incident, &routing, START).unwrap()[0].clone();
+    let channels = |incident: &Incident| covered(incident, &routing).unwrap()[0].clone();
     let opening = notify(&mut incident, Opened);
     let acknowledgment = notify(&mut incident, Acknowledged);
     assert_eq!(undelivered(&incident, &acknowledgment), None);
@@ -507,6 +505,6 @@ fn a_notification_counts_the_dependents_if_there_are_any() {
     assert!(body.to_json().contains(r#""dependents":30"#));
     let text = Message::render(&body, &BTreeMap::new(), None).to_text();
     assert!(text.contains("Dependents: 30 monitors depend on this one\n"));
-    let digest = Message::digest(&[body], None, None).to_text();
+    let digest = Message::digest(&Default::default(), &[body], None, None).to_text();
     assert!(digest.contains("Down: api (30 dependents)\n"), "{digest}");
 }

@@ -103,17 +103,11 @@ impl Group {
 }
 
 impl Message {
-    /// Summarizes events, which must be in order for each subject. `down_now` is the total number
-    /// of current outages. `copies_of` lists the failed channels whose fallback copies are
-    /// included.
+    /// Summarizes events, which must be in order for each subject, with times shown in `zone`.
+    /// `down_now` is the total number of current outages. `copies_of` lists the failed channels whose
+    /// fallback copies are included.
     #[must_use]
-    pub fn digest(bodies: &[Body], down_now: Option<usize>, copies_of: Option<&str>) -> Self {
-        Self::digest_in(&Zone::default(), bodies, down_now, copies_of)
-    }
-
-    /// As [`Self::digest`], with times shown in `zone`.
-    #[must_use]
-    pub fn digest_in(
+    pub fn digest(
         zone: &Zone,
         bodies: &[Body],
         down_now: Option<usize>,
@@ -285,7 +279,7 @@ mod tests {
             reminder,
         ];
         assert_eq!(
-            Message::digest(&bodies.concat(), Some(7), None).to_text(),
+            Message::digest(&Default::default(), &bodies.concat(), Some(7), None).to_text(),
             "SUMMARY: 2 down, 1 still down, 1 down and recovered, 1 recovered\n\n\
              Down: shop, blog\nStill down: old\nDown and recovered: blip\nRecovered: db\n\
              Already acknowledged: 1\nTotal down now: 7\n\nhttps://example.org/mon/incidents\n"
@@ -300,7 +294,7 @@ mod tests {
                 step(&mut incident, kind);
                 Body::of_transition(&incident, "").unwrap()
             });
-            let digest = Message::digest(&bodies, None, None);
+            let digest = Message::digest(&Default::default(), &bodies, None, None);
             assert_eq!(digest.title, "SUMMARY: 1 down and recovered");
         }
     }
@@ -310,7 +304,7 @@ mod tests {
         let kinds = [Opened, TransitionKind::Flapping];
         let mut bodies = ["db", "shop"].map(|name| events(name, "critical", &kinds).remove(1));
         bodies[1].data.regions.as_mut().unwrap().failing.clear();
-        let digest = Message::digest(&bodies, None, None);
+        let digest = Message::digest(&Default::default(), &bodies, None, None);
         assert_eq!(digest.title, "SUMMARY: 1 down, 1 updated");
         assert!(digest.is_critical_alert());
     }
@@ -318,17 +312,25 @@ mod tests {
     #[test]
     fn recoveries_are_green_only_when_nothing_is_down() {
         let bodies = events("db", "critical", &[Opened, Resolved]);
-        let marker = |down| Message::digest(&bodies, Some(down), None).marker;
+        let marker = |down| Message::digest(&Default::default(), &bodies, Some(down), None).marker;
         assert_eq!([0, 2].map(marker), [Marker::Green, Marker::Grey]);
     }
 
     #[test]
     fn omitted_names_are_counted_and_no_service_truncates_the_list() {
         let down = |n| events(&format!("a_b_c_d_{n}"), "info", &[Opened]);
-        let message = Message::digest(&(0..200).flat_map(down).collect::<Vec<_>>(), None, None);
+        let message = Message::digest(
+            &Default::default(),
+            &(0..200).flat_map(down).collect::<Vec<_>>(),
+            None,
+            None,
+        );
         let (named, more) = message.facts[0].value.split_once(" and ").unwrap();
         assert_eq!(more, format!("{} more", 200 - named.split(", ").count()));
-        for payload in [slack::payload(&message), discord::payload(&message)] {
+        for payload in [
+            slack::payload(&message).to_string(),
+            discord::payload(&message),
+        ] {
             assert!(
                 payload.contains(more) && !payload.contains('…'),
                 "{payload}"
@@ -340,7 +342,7 @@ mod tests {
     fn a_digest_counts_the_outages_that_are_already_acknowledged() {
         let bodies = events("shop", "critical", &[Opened, Acknowledged]);
         let is_counted = |bodies| {
-            Message::digest(bodies, None, None)
+            Message::digest(&Default::default(), bodies, None, None)
                 .to_text()
                 .contains("Already acknowledged: 1")
         };

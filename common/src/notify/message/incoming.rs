@@ -84,7 +84,7 @@ mod tests {
                 "{text}"
             );
         }
-        let resolved = Message::digest(&bodies[2..], Some(0), None);
+        let resolved = Message::digest(&Default::default(), &bodies[2..], Some(0), None);
         assert_eq!((resolved.marker, resolved.facts.len()), (Marker::Grey, 1));
         let mut outage = incident(Scope::Global);
         step(&mut outage, Opened);
@@ -94,7 +94,7 @@ mod tests {
             Body::of_transition(&outage, "").unwrap(),
         ];
         assert_eq!(
-            Message::digest(&[bodies, more].concat(), None, None).title,
+            Message::digest(&Default::default(), &[bodies, more].concat(), None, None).title,
             "SUMMARY: 1 down, 1 firing, 1 still firing, 1 fired and resolved, 1 resolved"
         );
     }

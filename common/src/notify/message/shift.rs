@@ -50,12 +50,14 @@ mod tests {
         let shift = other.data.shift.as_mut().unwrap();
         (shift.rotation, shift.ends_at) = ("support".to_owned(), None);
         let bodies = [other, samples::shift(), samples::all().remove(0)];
-        let digest = Message::digest(&bodies, None, None);
+        let digest = Message::digest(&Default::default(), &bodies, None, None);
         assert_eq!(digest.title, "SUMMARY: 1 down, 2 on-call shifts");
         assert!(digest.is_critical_alert());
         let listed = "primary until 2027-01-11 09:00 CET, support";
         assert_eq!(digest.facts[1].value, listed);
-        assert!(!Message::digest(&bodies[..2], None, None).is_critical_alert());
+        assert!(
+            !Message::digest(&Default::default(), &bodies[..2], None, None).is_critical_alert()
+        );
     }
 
     #[test]
@@ -65,7 +67,9 @@ mod tests {
         template::check(source, None, &mut problems);
         assert_eq!(problems.to_string(), "");
         let message = Message::render(&body, &BTreeMap::new(), None);
-        let text = template::render(source, &body, &message).unwrap().unwrap();
+        let text = template::render(None, source, &body, &message)
+            .unwrap()
+            .unwrap();
         assert_eq!(text, r#"["2027-01-11T08:00:00.000Z"]"#);
     }
 }

@@ -383,7 +383,7 @@ fn times_in_a_system_summary_are_converted_in_notifications_and_digests() {
     system.summary = "stopped at 2026-03-01 09:00:00 UTC".to_owned();
     system.affected = vec!["api (failed at 2026-03-01 09:01:00 UTC)".to_owned()];
     let single = Message::render_in(&tokyo(), &body, &BTreeMap::new(), None);
-    for message in [single, Message::digest_in(&tokyo(), &[body], None, None)] {
+    for message in [single, Message::digest(&tokyo(), &[body], None, None)] {
         let text = message.to_text();
         assert!(
             text.contains("18:00:00 JST") && !text.contains("UTC"),

@@ -3,32 +3,17 @@
 use std::collections::BTreeSet;
 
 use vigilmon_model::id::ChannelId;
-use vigilmon_model::time::Time;
 
 use crate::notify::channel::event;
-use crate::notify::matching::{Case, SelectionRule, asks_for, picks, silenced};
+use crate::notify::matching::{Case, SelectionRule, asks_for, picks};
 use crate::notify::routing::Routing;
 
-/// Returns the channels to notify when a monitor is down below its quorum, or `None` while all of
-/// them are silenced. `monitor` is the global incident that it would have with a quorum, and
-/// `notify` is its own channel list.
+/// Returns the channels to notify when a monitor is down below its quorum, including the silenced
+/// ones. `monitor` is the global incident that it would have with a quorum, and `notify` is its own
+/// channel list.
 ///
 /// The recipients are the channels of that incident and of the routes for system incidents. If
 /// there are none, the default channels are notified, as for any other system incident.
-#[must_use]
-pub fn outage_recipients(
-    monitor: &Case<'_>,
-    notify: &[ChannelId],
-    routing: &Routing,
-    now: Time,
-) -> Option<BTreeSet<ChannelId>> {
-    let mut channels = outage_channels(monitor, notify, routing);
-    let selected = channels.len();
-    channels.retain(|channel| silenced(monitor, Some(*channel), routing, now).is_none());
-    (selected == 0 || !channels.is_empty()).then_some(channels)
-}
-
-/// Like [`outage_recipients`], but includes the silenced channels.
 #[must_use]
 pub fn outage_channels(
     monitor: &Case<'_>,
@@ -92,9 +77,9 @@ mod tests {
         ] {
             let routing = routing(&[1, 2, 3, 4], routes);
             let notify: Vec<_> = notify.into_iter().map(channel_id).collect();
-            let found = outage_recipients(&Case::of(&incident), &notify, &routing, START);
+            let found = outage_channels(&Case::of(&incident), &notify, &routing);
             let expected = expected.iter().copied().map(channel_id).collect();
-            assert_eq!(found, Some(expected));
+            assert_eq!(found, expected);
         }
     }
 }

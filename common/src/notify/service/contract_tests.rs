@@ -530,7 +530,7 @@ fn every_service_shows_the_description_without_mentions_and_links_to_the_runbook
             assert!(sent.body.contains(part), "{part}: {}", sent.body);
         }
     }
-    let digest = Message::digest(&[body], None, None).to_text();
+    let digest = Message::digest(&Default::default(), &[body], None, None).to_text();
     assert!(!digest.contains("Checkout") && !digest.contains("wiki"));
 }
 

@@ -60,7 +60,7 @@ fn request(url: &str, message: &Message) -> Request {
     if Endpoint::is_discord_webhook(url) {
         return discord::request(url, message);
     }
-    let mut body = json_payload(message);
+    let mut body = payload(message);
     if let Value::String(text) = &mut body["text"]
         && is_rocket_chat(url)
     {
@@ -107,11 +107,7 @@ fn place(url: &Url) -> Option<Place> {
 
 /// The JSON that is posted for a message.
 #[must_use]
-pub fn payload(message: &Message) -> String {
-    json_payload(message).to_string()
-}
-
-fn json_payload(message: &Message) -> Value {
+pub fn payload(message: &Message) -> Value {
     let title = format!("{} {}", message.marker.sign(), message.title);
     let escaped = |link: Option<&str>| Some(chat::link(link?)?.replace('&', "&amp;"));
     let link = escaped(message.link.as_deref());

@@ -18,7 +18,7 @@ fn with_title(content_type: Option<&str>, source: &str, title: &str) -> String {
         title: title.to_owned(),
         ..sample_message(&body)
     };
-    render_as(content_type, source, &body, &message)
+    render(content_type, source, &body, &message)
         .unwrap()
         .unwrap()
 }
@@ -29,6 +29,7 @@ fn rendered(source: &str, event: &str) -> Option<String> {
         .find(|it| it.event == event)
         .unwrap();
     render(
+        None,
         source,
         &body,
         &Message::render(&body, &BTreeMap::new(), None),
@@ -226,7 +227,7 @@ fn a_template_can_use_or_ignore_the_largest_report() {
         ("[{{ title }},{{ data.monitor.name }}]", "2026-11\",null]"),
     ] {
         assert_eq!(rejection(source, None), None);
-        let text = render(source, &body, &message).unwrap().unwrap();
+        let text = render(None, source, &body, &message).unwrap().unwrap();
         assert!(text.contains(expected), "{text}");
     }
 }

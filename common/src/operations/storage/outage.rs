@@ -14,7 +14,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_model::plural::counted;
 use vigilmon_model::time::Time;
 
-use super::{Snapshot, timestamp};
+use super::timestamp;
 use crate::cluster::Identity;
 use crate::fleet::system::{self, Cause, cause_key};
 use crate::incident::{Author, Incident, IncidentLog, Resolution, TransitionKind};
@@ -182,14 +182,6 @@ fn immediate_entries(
     entries
 }
 
-impl Snapshot {
-    /// Whether an earlier outage is unresolved.
-    #[must_use]
-    pub fn has_open_outage(&self) -> bool {
-        Outage::find_open(self.incidents.iter().map(AsRef::as_ref)).is_some()
-    }
-}
-
 /// The checks that failed during an outage, with at most one entry per monitor.
 #[derive(Debug)]
 pub struct Report {
@@ -342,11 +334,10 @@ mod tests {
     }
 
     #[test]
-    fn an_unresolved_outage_is_found_in_a_snapshot() {
-        let (mut snapshot, now) = (Snapshot::default(), Time::from_secs(10));
-        assert!(!snapshot.has_open_outage());
-        let (incident, _) = Outage::new(1, now).open("disk full", &snapshot.routing, now);
-        snapshot.incidents.push(incident.into());
-        assert!(snapshot.has_open_outage());
+    fn an_unresolved_outage_is_found_among_the_incidents() {
+        let now = Time::from_secs(10);
+        assert!(Outage::find_open([].iter()).is_none());
+        let (incident, _) = Outage::new(1, now).open("disk full", &Routing::default(), now);
+        assert!(Outage::find_open([incident].iter()).is_some());
     }
 }

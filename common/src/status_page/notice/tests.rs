@@ -104,6 +104,15 @@ fn posts_with_one_title_form_a_notice_until_it_is_resolved() {
 }
 
 #[test]
+fn untitled_posts_up_to_a_resolved_one_form_a_notice() {
+    assert!(Page::default().notices().is_empty());
+    let statuses = [Investigating, Resolved, Resolved, Investigating, Identified];
+    let page = Page::with(&statuses.map(|it| (it, "")));
+    let expected = ["4 - [4, 5] open", "3 - [3] resolved", "1 - [1, 2] resolved"];
+    assert_eq!(page.notices(), expected);
+}
+
+#[test]
 fn a_resolution_that_matches_no_open_notice_is_rejected_or_warned_about() {
     let mut page = Page::with(&[(Resolved, "Past"), (Investigating, "Orders")]);
     let error = page.post(Resolved, "Ordrs").unwrap_err();

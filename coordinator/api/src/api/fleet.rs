@@ -229,7 +229,7 @@ fn vacancy_warning(ctx: &Viewer, region: &Region) -> String {
     let all = directory.compact_monitors();
     let users = all.filter(|it| !it.paused && it.spec.regions.contains(region));
     let users = users.map(|monitor| monitor.spec.expand());
-    coverage::vacancy_warning_for(region, users, &with_agents).unwrap_or_default()
+    coverage::vacancy_warning(region, users, &with_agents).unwrap_or_default()
 }
 
 /// Empty unless monitors exist and none of them uses the region.

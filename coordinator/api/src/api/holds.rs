@@ -100,7 +100,7 @@ fn expected_hold(
         Ok(monitor) => monitor.spec.notify.clone(),
         Err(_) => ctx.heartbeat(&reference).ok()?.spec.notify.clone(),
     };
-    let outage = Outage::with_notify(incident, &notify, &routing)?;
+    let outage = Outage::of(incident, &notify, &routing)?;
     let case = Case::outage(dependent.name, dependent.labels, dependent.severity);
     let outage = coverage::expected(outage, incident, case, (now, now), &routing, now)?;
     Some(Hold {

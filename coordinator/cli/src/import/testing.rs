@@ -96,5 +96,5 @@ pub(crate) fn render(channel: &serde_json::Value, event: &str) -> Option<String>
     let source = channel["webhook"]["template"]
         .as_str()
         .expect("the channel has a template");
-    template::render(source, &body, &message).expect("the template is valid")
+    template::render(None, source, &body, &message).expect("the template is valid")
 }

@@ -138,7 +138,7 @@ impl EngineContext {
         durable: Durable,
         now: Time,
     ) -> MonitorState {
-        let mut state = MonitorState::sharing(
+        let mut state = MonitorState::new(
             monitor,
             durable,
             self.projects.start_epoch(),

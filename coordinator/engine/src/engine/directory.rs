@@ -249,7 +249,7 @@ impl Directory {
         let (routes, channels) = (self.routes.values(), self.channels.values());
         let specs = self.compact_monitors().map(|it| &it.spec);
         let users = specs.filter_map(|it| it.notify.contains(&id).then_some(&it.name));
-        references::describe_channel_users(id, routes, users, self.heartbeats(), channels)
+        references::channel_users(id, routes, users, self.heartbeats(), channels)
     }
 
     /// The updates that keep all references valid after an edit.

@@ -267,7 +267,7 @@ impl Senders {
             return Err(Failure::new(FailureKind::Rejected, text));
         }
         let content_type = headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
-        let rendered = template::render_as(
+        let rendered = template::render(
             content_type,
             &self.unseal(source)?,
             &body(entry)?,
@@ -293,7 +293,7 @@ impl Senders {
             };
             return Ok(Message {
                 ack_link: link.url(channel.project, &bodies, sign),
-                ..Message::digest_in(zone, &bodies, attempt.down_now, copy_of)
+                ..Message::digest(zone, &bodies, attempt.down_now, copy_of)
             });
         };
         let body = body(entry)?;

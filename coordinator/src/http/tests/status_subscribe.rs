@@ -57,7 +57,11 @@ async fn subscribe(fixture: &Fixture, address: &str) -> TestResponse {
 
 fn subscribers(fixture: &Fixture, page: &StatusPage) -> Vec<Subscriber> {
     let directory = fixture.engine.directory().read();
-    directory.subscribers(page.id).sorted().cloned().collect()
+    directory
+        .subscribers(page.id)
+        .sorted_after("")
+        .cloned()
+        .collect()
 }
 
 /// The paths of the confirmation and unsubscribe links of the first subscriber.

@@ -13,7 +13,6 @@ use crate::uptime::{DAY, Daily, Judged, OutagePeriod, Span, Spans, Uptime};
 
 #[derive(Debug)]
 pub struct ComponentUptime {
-    /// Its `periods` are empty.
     pub daily: Daily,
     pub last_24_hours: Uptime,
     /// Oldest first.
@@ -29,7 +28,8 @@ pub struct CombinedPeriod {
 }
 
 impl UptimeAt<'_> {
-    /// Like [`Self::daily`], for members with their creation times and evaluation states.
+    /// The uptime on each of the last `days` days up to today, for members with their creation times
+    /// and evaluation states.
     #[must_use]
     pub fn of_component(
         &self,
@@ -54,10 +54,7 @@ impl UptimeAt<'_> {
             }
         };
         Some(ComponentUptime {
-            daily: Daily {
-                periods: Vec::new(),
-                ..view.daily(&self.ran, days)
-            },
+            daily: view.daily(&self.ran, days),
             last_24_hours: view.measure(
                 &self.ran,
                 Span {

@@ -113,8 +113,11 @@ fn an_outage_across_a_downtime_is_shown_as_one_period() {
     assert_eq!(spans(&incident).len(), 2);
     log.incident(&incident);
     log.advance(&[log.running_mark(at(4000))], at(4000));
-    let daily = log.at(at(4010)).daily(ID, at(0), Judged::Yes, 1);
-    let periods: Vec<_> = daily.periods.iter().map(|it| (it.from, it.to)).collect();
+    let uptime = log
+        .at(at(4010))
+        .of_component(&[(ID, at(0), Judged::Yes)], 1);
+    let periods = uptime.unwrap().periods.into_iter();
+    let periods: Vec<_> = periods.map(|it| (it.first.1.from, it.last.1.to)).collect();
     assert_eq!(periods, [(at(30), None)]);
 }
 

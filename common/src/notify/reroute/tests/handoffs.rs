@@ -394,11 +394,7 @@ fn a_handoff_releases_no_dependent_during_the_outage_or_its_grace_period() {
         let ancestor = Ancestor {
             id: vigilmon_model::id::MonitorId::from_bytes([9; 16]),
             name: "router".to_owned(),
-            outage: dependencies::Outage::with_notify(
-                &router.incident,
-                &[channel_id(9)],
-                &router.routing,
-            ),
+            outage: dependencies::Outage::of(&router.incident, &[channel_id(9)], &router.routing),
             verified_at: Some(Time::FAR_FUTURE),
         };
         // The dependent has not been checked again, so its hold remains.

@@ -11,11 +11,7 @@ fn incident_payload(scope: Scope, kinds: &[TransitionKind]) -> Value {
     let mut incident = incident(scope);
     kinds.iter().for_each(|kind| step(&mut incident, *kind));
     let body = Body::of_incident("x", &incident, "https://mon.example.org").unwrap();
-    read(&Message::render(&body, &BTreeMap::new(), None))
-}
-
-fn read(message: &Message) -> Value {
-    serde_json::from_str(&payload(message)).unwrap()
+    payload(&Message::render(&body, &BTreeMap::new(), None))
 }
 
 #[test]
@@ -73,7 +69,7 @@ fn the_bar_color_matches_the_event() {
 
 #[test]
 fn a_test_has_no_link_and_no_empty_attachment() {
-    let test = read(&Message::render(
+    let test = payload(&Message::render(
         &Body::of_test(vigilmon_model::time::Time::EPOCH),
         &BTreeMap::new(),
         None,
@@ -88,7 +84,7 @@ fn a_test_has_no_link_and_no_empty_attachment() {
         None,
     );
     bare.facts.clear();
-    assert!(read(&bare).get("attachments").is_none());
+    assert!(payload(&bare).get("attachments").is_none());
 }
 
 fn payload_with_reason(reason: &str) -> Value {
@@ -96,7 +92,7 @@ fn payload_with_reason(reason: &str) -> Value {
     reason.clone_into(&mut incident.reason.text);
     step(&mut incident, TransitionKind::Opened);
     let body = Body::of_incident("x", &incident, "https://mon.example.org").unwrap();
-    read(&Message::render(&body, &BTreeMap::new(), None))
+    payload(&Message::render(&body, &BTreeMap::new(), None))
 }
 
 /// Whether the text contains a mention. Mattermost recognizes `@` at the start of a word,
@@ -218,7 +214,7 @@ proptest! {
     fn any_message_is_within_the_limits_and_has_no_markup(message in hostile()) {
         let link = message.link.as_deref().and_then(chat::link);
         let links = [link, chat::runbook_link(&message)];
-        for (text, max) in texts(&read(&message)) {
+        for (text, max) in texts(&payload(&message)) {
             prop_assert!(!text.is_empty());
             prop_assert!(text.encode_utf16().count() <= max, "{}", text);
             let mut own = links.iter().flatten().map(|link| format!("<{}|", link.replace('&', "&amp;")));

@@ -194,7 +194,7 @@ fn ancestor(
         name,
         outage: incident
             .as_ref()
-            .and_then(|it| Outage::with_notify(it, &notify, &project.routing())),
+            .and_then(|it| Outage::of(it, &notify, &project.routing())),
         verified_at: is_monitor.then_some(published.verified.at),
     };
     Some((ancestor, incident))

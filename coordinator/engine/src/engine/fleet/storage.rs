@@ -46,11 +46,7 @@ impl Handle {
             .chain(routing.routes.values().map(|it| ("route", &it.name)))
             .map(|(kind, name)| format!("{kind} {name}"))
             .collect();
-        Snapshot {
-            routing,
-            incidents,
-            objects,
-        }
+        Snapshot { incidents, objects }
     }
 
     /// Opens, updates or resolves the incident of a stage.

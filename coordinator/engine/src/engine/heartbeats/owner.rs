@@ -126,7 +126,7 @@ impl Owner {
         if let Some(miss) = &stored.0.unobserved {
             self.unobserved.update(id, Some(miss), None);
         }
-        let state = HeartbeatState::restore(
+        let state = HeartbeatState::new(
             heartbeat,
             stored,
             self.context.projects.start_epoch(),

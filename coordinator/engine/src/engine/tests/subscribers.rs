@@ -57,7 +57,7 @@ async fn add_page(engine: &Handle) -> StatusPageId {
 
 fn numbers(fixture: &Fixture, page: StatusPageId) -> Vec<u64> {
     let directory = fixture.engine.directory().read();
-    let subscribers = directory.subscribers(page).sorted();
+    let subscribers = directory.subscribers(page).sorted_after("");
     subscribers.map(|it| it.number).collect()
 }
 
@@ -109,7 +109,7 @@ async fn an_expired_pending_address_is_deleted_from_the_store() {
     let is_pruned = || numbers(&fixture, page) == [1];
     fixture.until("the address is deleted", is_pruned).await;
     let stored = fixture.stores.state.load().await.unwrap();
-    assert_eq!(stored.subscribers[&page].sorted().count(), 1);
+    assert_eq!(stored.subscribers[&page].sorted_after("").count(), 1);
 }
 
 #[tokio::test]

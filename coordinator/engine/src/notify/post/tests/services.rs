@@ -60,7 +60,7 @@ async fn each_service_gets_its_own_payload() {
     assert_eq!(sent, Attempted::delivered("200 OK"));
     let got = receiver.received();
     assert_eq!(got[0].path, "/hook?key=hidden");
-    assert_eq!(got[0].body, slack::payload(&message()));
+    assert_eq!(got[0].body, slack::payload(&message()).to_string());
     assert_eq!(got[1].path, "/hook?key=hidden&wait=true");
     assert_eq!(got[1].body, discord::payload(&message()));
     assert!(
