@@ -224,22 +224,6 @@ fn is_inconclusive(reason: &&Reason) -> bool {
         || reason.code.as_str().starts_with("agent_")
 }
 
-/// The update to apply to the incident.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Report {
-    /// No monitors are affected: resolve the incident.
-    Nothing,
-    /// Leave the incident unchanged, because too little is known this soon after startup.
-    Same,
-    /// Open or update the incident.
-    This {
-        /// The monitors and their reasons.
-        cause: Cause,
-        /// When the last monitor was added. The epoch if all were already affected at startup.
-        joined: Time,
-    },
-}
-
 /// Tracks how long monitors have lacked a verdict.
 #[derive(Debug)]
 pub struct Watch {
@@ -255,9 +239,9 @@ pub struct Watch {
 #[derive(Clone, Copy, Debug)]
 struct MissingVerdict {
     since: Time,
-    /// When the reporting delay elapsed. The monitor then stays listed until it has a verdict, even
-    /// if its agent reconnects and has not yet repeated the reason.
-    listed_at: Option<Time>,
+    /// Whether the reporting delay has elapsed. The monitor then stays listed until it has a verdict,
+    /// even if its agent reconnects and has not yet repeated the reason.
+    is_listed: bool,
     hold: hold::Hold,
     recovery: hold::Hold,
 }
@@ -290,14 +274,13 @@ impl Watch {
         }
         for MissingVerdict {
             since,
-            listed_at,
+            is_listed: _,
             hold,
             recovery,
         } in lacking.values_mut()
         {
             for at in [since]
                 .into_iter()
-                .chain(listed_at)
                 .chain(&mut hold.released_at)
                 .chain(&mut recovery.released_at)
             {
@@ -337,16 +320,13 @@ impl Watch {
         for (&monitor, entry) in found {
             let fresh = MissingVerdict {
                 since: now,
-                listed_at: None,
+                is_listed: false,
                 hold: hold::Hold::default(),
                 recovery: hold::Hold::default(),
             };
             let lacking = self.lacking.entry(monitor).or_insert(fresh);
-            let report_at = lacking.since + entry.told_after;
-            lacking.listed_at = lacking
-                .listed_at
-                .or((report_at <= now).then_some(report_at));
-            due.extend(lacking.listed_at.map(|_| monitor));
+            lacking.is_listed |= lacking.since + entry.told_after <= now;
+            due.extend(lacking.is_listed.then_some(monitor));
         }
         due
     }
@@ -412,34 +392,6 @@ impl Watch {
             since: since.min().unwrap_or(now),
             project: ProjectId::DEFAULT,
         }
-    }
-
-    /// Evaluates the complete set of monitors that lack a verdict, and reports all of them in one
-    /// incident. Kept for compatibility: the engine uses [`Self::due`] and [`groups`].
-    pub fn on(&mut self, found: &BTreeMap<MonitorId, Unjudged>, now: Time) -> Report {
-        let due = self.due(found, now);
-        // A monitor without a verdict at startup may have been reported before the restart.
-        let joined = self.lacking.values().filter_map(|it| {
-            it.listed_at.map(|at| {
-                if self.is_starting(it.since) {
-                    Time::EPOCH
-                } else {
-                    at
-                }
-            })
-        });
-        let Some(joined) = joined.max() else {
-            // An incident from before the restart stays open until each of its monitors has a
-            // verdict or could be reported again.
-            let longest = found.values().map(|entry| entry.told_after).max();
-            let settled = longest.map_or(WARM_UP, |longest| TOLD_AFTER + longest);
-            return match now < self.started + settled {
-                true => Report::Same,
-                false => Report::Nothing,
-            };
-        };
-        let cause = self.cause(&due, found, now);
-        Report::This { cause, joined }
     }
 }
 

@@ -142,65 +142,55 @@ fn a_rejection_is_the_regions_reason_unless_another_agent_votes() {
 }
 
 #[test]
-fn monitors_without_a_verdict_for_five_minutes_are_reported_together() {
+fn a_monitor_is_due_after_five_minutes_without_a_verdict() {
     let mut watch = Watch::new(at(0));
     let api = found(&[(1, "api", "the resolver does not answer")]);
     let both = found(&[
         (1, "api", "the resolver does not answer"),
         (2, "cam", "10.0.0.7 is private"),
     ]);
-    assert_eq!(watch.on(&api, at(1000)), Report::Nothing);
-    assert_eq!(watch.on(&both, at(1299)), Report::Nothing);
-    let Report::This { cause, joined } = watch.on(&both, at(1300)) else {
-        panic!("expected one reported monitor")
-    };
+    assert!(watch.due(&api, at(1000)).is_empty());
+    assert!(watch.due(&both, at(1299)).is_empty());
+    let due = watch.due(&both, at(1300));
+    let cause = watch.cause(&due, &both, at(1300));
     assert_eq!(cause.key(), "monitors_unjudged:monitors");
-    assert_eq!((cause.since, joined), (at(1000), at(1300)));
+    assert_eq!(cause.since, at(1000));
     assert_eq!(cause.affected, ["api"]);
-    let Report::This { cause, joined } = watch.on(&both, at(1599)) else {
-        panic!("expected two reported monitors")
-    };
-    assert_eq!((cause.since, joined), (at(1000), at(1599)));
+    assert_eq!(watch.due(&both, at(1598)), due);
+    let due = watch.due(&both, at(1599));
+    let cause = watch.cause(&due, &both, at(1599));
+    assert_eq!(cause.since, at(1000));
     assert_eq!(cause.affected, ["api", "cam"]);
     assert_eq!(
         cause.summary,
         "2 monitors cannot be evaluated although agents are connected: 10.0.0.7 is private \
              (cam); the resolver does not answer (api)"
     );
-    assert_eq!(watch.on(&found(&[]), at(1600)), Report::Nothing);
-    assert_eq!(
-        watch.on(&api, at(1601)),
-        Report::Nothing,
-        "the delay restarts"
-    );
+    assert!(watch.due(&found(&[]), at(1600)).is_empty());
+    assert!(watch.due(&api, at(1601)).is_empty(), "the delay restarts");
 }
 
 #[test]
 fn a_reconnect_without_results_keeps_the_monitor_listed() {
     let mut watch = Watch::new(at(0));
     let mut api = found(&[(1, "api", "10.0.0.7 is private")]);
-    watch.on(&api, at(1000));
-    assert!(matches!(watch.on(&api, at(1300)), Report::This { .. }));
+    watch.due(&api, at(1000));
+    assert_eq!(watch.due(&api, at(1300)).len(), 1);
     for entry in api.values_mut() {
         entry.reason = "no vote yet".to_owned();
         entry.told_after = Duration::from_secs(7200);
     }
-    let Report::This { joined, .. } = watch.on(&api, at(1310)) else {
-        panic!("the monitor stays listed until it has a verdict")
-    };
-    assert_eq!(joined, at(1300));
+    assert_eq!(watch.due(&api, at(1310)).len(), 1);
 }
 
 #[test]
-fn a_restart_neither_resolves_nor_repeats_the_incident() {
+fn the_reporting_delay_also_runs_during_the_warm_up() {
     let mut watch = Watch::new(at(0));
     let api = found(&[(1, "api", "the resolver does not answer")]);
-    assert_eq!(watch.on(&found(&[]), at(1)), Report::Same);
-    assert_eq!(watch.on(&api, at(20)), Report::Same);
-    assert_eq!(watch.on(&api, at(319)), Report::Same);
-    assert!(matches!(watch.on(&api, at(320)), Report::This { .. }));
-    let mut watch = Watch::new(at(0));
-    assert_eq!(watch.on(&found(&[]), at(90)), Report::Nothing);
+    assert!(watch.is_starting(at(1)) && !watch.is_starting(at(90)));
+    assert!(watch.due(&api, at(20)).is_empty());
+    assert!(watch.due(&api, at(319)).is_empty());
+    assert_eq!(watch.due(&api, at(320)).len(), 1);
 }
 
 #[test]
