@@ -116,7 +116,6 @@ fn comment_lines(file: &FileDescriptorProto) -> String {
             }
             [5, index] => file.enum_type[index].name().to_owned(),
             [5, index, 2, value] => file.enum_type[index].value[value].name().to_owned(),
-            [6, service] => file.service[service].name().to_owned(),
             [6, service, 2, method] => {
                 let service = &file.service[service];
                 format!("{}.{}", service.name(), service.method[method].name())

@@ -64,41 +64,12 @@ pub enum StartError {
 }
 
 impl Agent {
-    /// Starts an agent under `supervisor`. Stopping the supervisor shuts it down gracefully.
+    /// Starts an agent under `supervisor`, with local storage in `data`, if given. An unusable directory
+    /// only causes a warning. Stopping the supervisor shuts the agent down gracefully.
     ///
     /// # Errors
     /// The token or CAs are invalid, or the checker cannot be initialized.
     pub fn start(
-        options: Options,
-        clock: SharedClock,
-        supervisor: &Supervisor,
-    ) -> Result<Self, StartError> {
-        Self::start_with_storage(options, None, clock, supervisor)
-    }
-
-    /// Like [`Agent::start`], with local storage in `data`, if given. An unusable directory only
-    /// causes a warning.
-    ///
-    /// # Errors
-    /// The same as for [`Agent::start`].
-    pub fn start_with_storage(
-        options: Options,
-        data: Option<PathBuf>,
-        clock: SharedClock,
-        supervisor: &Supervisor,
-    ) -> Result<Self, StartError> {
-        Self::start_with_checks(
-            options,
-            data,
-            CheckOptions::default(),
-            Threads::of_runtime(),
-            clock,
-            supervisor,
-        )
-    }
-
-    /// Like [`Agent::start_with_storage`], with further settings of checks.
-    pub fn start_with_checks(
         options: Options,
         data: Option<PathBuf>,
         checks: CheckOptions,
@@ -160,7 +131,7 @@ impl Agent {
         Ok(agent)
     }
 
-    /// Like [`Agent::start`], with `probe` running the checks.
+    /// Like [`Agent::start`], with `probe` running the checks, for tests.
     ///
     /// # Errors
     /// The token or CAs are invalid.

@@ -93,7 +93,7 @@ async fn run(
     let started_with = plan.options.clone();
     let clock = SystemClock::shared();
     let (options, threads) = (plan.options, Threads::up_to_cpu_count());
-    let agent = Agent::start_with_checks(options, plan.data, checks, threads, clock, &supervisor)?;
+    let agent = Agent::start(options, plan.data, checks, threads, clock, &supervisor)?;
     if let Some(listener) = listener {
         http::open(listener, &agent, &supervisor);
     }

@@ -58,7 +58,7 @@ pub use silence::{MAINTENANCE, SILENCE};
 pub use status_page::STATUS_PAGE;
 
 /// The top-level lists of a configuration file, with their descriptions.
-pub const ALL_LISTS: [(&str, &str); 9] = [
+pub const LISTS: [(&str, &str); 9] = [
     ("regions", "Regions from which agents run checks"),
     ("channels", "Notification channels"),
     ("routes", "Rules that send notifications to channels"),
@@ -72,9 +72,6 @@ pub const ALL_LISTS: [(&str, &str); 9] = [
         "Uptime targets of services, with error budgets",
     ),
 ];
-
-/// The top-level lists of a configuration file up to version 0.5, with their descriptions.
-pub const LISTS: [(&str, &str); 8] = *ALL_LISTS.first_chunk().expect("lists are only added");
 
 /// A map with known keys, which sets fields of the message `M`.
 pub struct Table<M: 'static> {

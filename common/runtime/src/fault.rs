@@ -1,5 +1,5 @@
-//! Fault injection: named points at which a test can terminate the process, as a power failure
-//! would.
+//! Fault injection for tests: named points at which a test can terminate the process, as a power
+//! failure would.
 //!
 //! Only the binaries in `tests/fault-points` call [`install`]. In the released binaries, a point
 //! costs one memory read.

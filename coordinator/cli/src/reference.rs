@@ -10,8 +10,8 @@ use std::path::Path;
 
 use clap::{Arg, Command, Parser};
 use vigilmon_proto::keys::{
-    ALL_LISTS, CHANNEL, HEARTBEAT, HTTP_STEP, MAINTENANCE, MONITOR, OBJECTIVE, REGION, ROUTE,
-    SILENCE, STATUS_PAGE, STEP, Table, ValueType,
+    CHANNEL, HEARTBEAT, HTTP_STEP, LISTS, MAINTENANCE, MONITOR, OBJECTIVE, REGION, ROUTE, SILENCE,
+    STATUS_PAGE, STEP, Table, ValueType,
 };
 
 use crate::Arguments;
@@ -315,7 +315,7 @@ fn yaml_reference() -> String {
         };
         format!("\n## {list}\n\n{help}.\n{tables}")
     };
-    ALL_LISTS.map(section).concat()
+    LISTS.map(section).concat()
 }
 
 /// Splits a command line into words, as a shell does.

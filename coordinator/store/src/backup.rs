@@ -15,7 +15,6 @@ mod state_entries;
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::{fs, io};
 
 use futures_util::{Stream, stream};
@@ -83,7 +82,7 @@ pub enum RestoreError {
     Disk { folder: PathBuf, cause: String },
 }
 
-/// Encodes state entries as a backup file.
+/// Encodes state entries as a backup file, for tests.
 #[must_use]
 pub fn write(entries: &[Entry], version: &str, now: Time) -> Vec<u8> {
     write_state(entries.to_vec(), version, FORMAT, now, None).finish()
@@ -194,7 +193,7 @@ impl Export {
 /// A verified backup that is ready to restore.
 pub struct Backup {
     pub made_at: Time,
-    /// The Vigilmon version that wrote the backup.
+    /// The Vigilmon version that wrote the backup, for tests.
     pub version: String,
     pub state: State,
     entries: Vec<Entry>,
@@ -317,33 +316,6 @@ pub fn write_key(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
         .open(path)?;
     file.write_all(bytes)?;
     file.sync_all()
-}
-
-/// Exports any state store as a backup file, without the history.
-pub async fn of(
-    store: &Arc<dyn super::StateStore>,
-    version: &str,
-    now: Time,
-) -> Result<Vec<u8>, StoreError> {
-    Ok(write(&store.export().await?, version, now))
-}
-
-/// Like `of`, for a running coordinator whose stored heartbeats reflect all pings up to
-/// `pings_until`.
-pub async fn of_running(
-    store: &Arc<dyn super::StateStore>,
-    version: &str,
-    now: Time,
-    pings_until: Time,
-) -> Result<Vec<u8>, StoreError> {
-    Ok(write_state(
-        store.export().await?,
-        version,
-        FORMAT,
-        now,
-        Some(pings_until),
-    )
-    .finish())
 }
 
 #[cfg(test)]

@@ -133,7 +133,7 @@ pub enum Change {
     PutSettings(Box<StoredSettings>),
     /// An account, a member, a session or a one-time link changed.
     Account(AccountChange),
-    /// Starts a new epoch, which invalidates assignments and event cursors.
+    /// Starts a new epoch, for tests. It invalidates assignments and event cursors.
     SetEpoch(Epoch),
     /// A history record, committed atomically with the change that it describes.
     Record(HistoryRecord),

@@ -213,7 +213,7 @@ impl DiskHistory {
         self.run(|tables| tables.release_journals()).await
     }
 
-    /// The number of synced writes.
+    /// The number of synced writes, for tests.
     #[must_use]
     pub fn syncs(&self) -> u64 {
         self.syncs.load(Ordering::Acquire)

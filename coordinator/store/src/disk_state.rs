@@ -93,7 +93,7 @@ impl DiskState {
         Arc::clone(&self.committed)
     }
 
-    /// How often the log file was synced.
+    /// How often the log file was synced, for tests.
     #[must_use]
     pub fn syncs(&self) -> u64 {
         self.syncs.load(Ordering::Acquire)

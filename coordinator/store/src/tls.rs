@@ -134,15 +134,6 @@ impl Authority {
         server_certificate(&cert, &key)
     }
 
-    /// Issues a certificate for these names and addresses.
-    ///
-    /// # Errors
-    /// The certificate cannot be created.
-    pub fn certificate(&self, names: &[String]) -> Result<Certificate, TlsError> {
-        let (cert, key) = self.sign(names)?;
-        server_certificate(&cert, &key)
-    }
-
     fn sign(&self, names: &[String]) -> Result<(rcgen::Certificate, KeyPair), TlsError> {
         let mut leaf = CertificateParams::new(Vec::new())?;
         for name in names {
@@ -285,7 +276,7 @@ mod tests {
         let reopened = Authority::open(dir.path()).unwrap();
         assert_eq!(created.pem(), reopened.pem());
         reopened
-            .certificate(&["localhost".to_owned(), "::1".to_owned()])
+            .kept_certificate(dir.path(), &["localhost".to_owned(), "::1".to_owned()])
             .unwrap();
         use std::os::unix::fs::PermissionsExt;
         let mode = fs::metadata(dir.path().join(CA_KEY_FILE))
@@ -350,7 +341,9 @@ mod tests {
         Authority::open(dir.path()).unwrap();
         fs::remove_file(dir.path().join(CA_FILE)).unwrap();
         let again = Authority::open(dir.path()).unwrap();
-        again.certificate(&["localhost".to_owned()]).unwrap();
+        again
+            .kept_certificate(dir.path(), &["localhost".to_owned()])
+            .unwrap();
         assert!(dir.path().join(CA_FILE).exists());
     }
 

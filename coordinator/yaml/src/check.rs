@@ -9,7 +9,7 @@ use vigilmon_common::rotation::{SHIFT_PATH, parse_shift};
 use vigilmon_common::text::excerpt;
 use vigilmon_common::text::{self, InvalidValue};
 use vigilmon_common::{duration, scalar};
-use vigilmon_proto::keys::{ALL_LISTS, HTTP_STEP, Key, OneOf, STEP, Table, ValueType};
+use vigilmon_proto::keys::{HTTP_STEP, Key, LISTS, OneOf, STEP, Table, ValueType};
 
 use crate::problems::Problems;
 use crate::tree::{Entry, Location, Node, Value};
@@ -26,7 +26,7 @@ pub struct ObjectErrors {
 
 /// Validates the top level of a document. Each object is validated when it is converted.
 pub fn document(root: &Node, problems: &mut Problems) {
-    let lists = ALL_LISTS.map(|(name, _)| name);
+    let lists = LISTS.map(|(name, _)| name);
     let entries = match &root.value {
         Value::Null => return,
         Value::Map(entries) => entries,

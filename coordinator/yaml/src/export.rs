@@ -12,7 +12,7 @@ use vigilmon_common::duration;
 use vigilmon_common::name::Region;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{
-    ALL_LISTS, CHANNEL, HEARTBEAT, HTTP_STEP, Key, MAINTENANCE, MONITOR, OBJECTIVE, REGION, ROUTE,
+    CHANNEL, HEARTBEAT, HTTP_STEP, Key, LISTS, MAINTENANCE, MONITOR, OBJECTIVE, REGION, ROUTE,
     SILENCE, STATUS_PAGE, STEP, Table, ValueType,
 };
 use vigilmon_proto::{convert, v1};
@@ -138,7 +138,7 @@ pub fn document(configuration: &v1::Configuration) -> Document {
     let maintenance = maintenance.map(|it| object(&it.name, &MAINTENANCE, Some(it)));
     let objectives = configuration.objectives.iter();
     let objectives = objectives.map(|it| object(&it.name, &OBJECTIVE, Some(it)));
-    let lists: [Vec<Document>; ALL_LISTS.len()] = [
+    let lists: [Vec<Document>; LISTS.len()] = [
         regions.collect(),
         channels.collect(),
         routes.collect(),
@@ -149,7 +149,7 @@ pub fn document(configuration: &v1::Configuration) -> Document {
         maintenance.collect(),
         objectives.collect(),
     ];
-    let lists = ALL_LISTS
+    let lists = LISTS
         .iter()
         .zip(lists)
         .filter(|(_, items)| !items.is_empty());

@@ -61,19 +61,7 @@ pub fn draft_noting(
 /// is empty. An empty name keeps the stored one. A schedule in the mask must be supplied, because
 /// it has no default.
 ///
-/// # Errors
-/// The mask contains an unknown field, or a value cannot be represented in a draft.
-pub fn edited(
-    stored: &HeartbeatSpec,
-    update: &v1::Heartbeat,
-    mask: &[String],
-) -> Result<HeartbeatDraft, Problems> {
-    let mut problems = Problems::none();
-    let draft = edited_noting(stored, update, mask, &mut problems);
-    problems.or(draft)
-}
-
-/// Like [`edited`], but adds its errors to `problems` and omits the invalid fields.
+/// Invalid fields are omitted, and added to `problems`.
 #[must_use]
 pub fn edited_noting(
     stored: &HeartbeatSpec,

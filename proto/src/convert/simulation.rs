@@ -70,14 +70,8 @@ impl v1::SimulatePolicyRequest {
 }
 
 impl v1::PolicyOutcome {
-    /// The policy in one line: `quorum any, failures 3, successes 1, regional after 5m`.
-    #[must_use]
-    pub fn policy_text(&self) -> String {
-        self.settings_text(true)
-    }
-
-    /// Like [`Self::policy_text`], but omits the settings that need several regions unless
-    /// `has_scopes` is set.
+    /// The policy in one line: `quorum any, failures 3, successes 1, regional after 5m`. The settings
+    /// that need several regions are omitted unless `has_scopes` is set.
     #[must_use]
     pub fn settings_text(&self, has_scopes: bool) -> String {
         let delay = self.regional_after.as_ref().and_then(span);

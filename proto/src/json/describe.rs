@@ -64,13 +64,6 @@ impl Rpc {
     pub fn description(&self) -> String {
         describe(self.comment, Some(self.input))
     }
-
-    /// The first paragraph of the service's comment, rewritten by [`describe`].
-    #[must_use]
-    pub fn service_description(&self) -> String {
-        let mut paragraphs = self.service_comment.split('\t');
-        describe(paragraphs.next().unwrap_or_default(), None)
-    }
 }
 
 impl Message {

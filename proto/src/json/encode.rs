@@ -110,21 +110,7 @@ impl Message {
         Encoder::new(&[], hooks, out).object(self, bytes, Some(field.number))
     }
 
-    /// Appends the value of one field of an encoded message, or null if it is absent.
-    ///
-    /// # Errors
-    /// As for [`write`](Self::write).
-    pub fn write_field(
-        self,
-        field: &Field,
-        bytes: &[u8],
-        hooks: &[Hook],
-        out: &mut Vec<u8>,
-    ) -> Result<(), Malformed> {
-        self.write_selected(field, Selection::ALL, bytes, hooks, out)
-    }
-
-    /// Like [`write_field`](Self::write_field), but writes only the selected fields of the value.
+    /// Appends the value of `field`, limited to the selected fields, or null if it is absent.
     ///
     /// # Errors
     /// As for [`write`](Self::write).

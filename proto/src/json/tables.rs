@@ -24,10 +24,9 @@ pub struct Rpc {
     pub name: &'static str,
     pub input: Message,
     pub output: Message,
-    /// Whether the response is a stream.
+    /// Whether the response is a stream, for tests.
     pub streaming: bool,
     pub(super) comment: &'static str,
-    pub(super) service_comment: &'static str,
 }
 
 impl Rpc {
@@ -251,7 +250,6 @@ impl Tables {
                     output,
                     streaming: method.is_server_streaming(),
                     comment: comment(&comments, method.full_name()),
-                    service_comment: comment(&comments, service.full_name()),
                 });
             }
         }

@@ -266,7 +266,8 @@ fn a_hook_changes_the_messages_in_a_list_that_is_written_separately() {
     .encode_to_vec();
     let (list, mut out) = (message("ListRegionsResponse"), Vec::new());
     let field = list.field("regions").unwrap();
-    list.write_field(field, &bytes, &hooks, &mut out).unwrap();
+    list.write_selected(field, Selection::ALL, &bytes, &hooks, &mut out)
+        .unwrap();
     list.write_except(field, &bytes, &hooks, &mut out).unwrap();
     let expected = r#"[{"id":"eu","agents":{"any":true},"seen":null}]{}"#;
     assert_eq!(String::from_utf8(out).unwrap(), expected);

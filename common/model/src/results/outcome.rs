@@ -156,7 +156,7 @@ macro_rules! reason_codes {
         }
 
         impl ReasonCode {
-            /// Every code, in the order of their definition.
+            /// Every code, in the order of their definition, for tests.
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
 
             /// The code as JSON, metrics and logs spell it.

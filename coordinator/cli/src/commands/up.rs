@@ -248,7 +248,7 @@ async fn serve(
             let options = agent_options(&app, region, &tokens, addresses, references, limits)?;
             let (checks, clock) = (checks.clone(), SharedClock::clone(&clock));
             let threads = threads.clone();
-            let agent = Agent::start_with_checks(options, None, checks, threads, clock, &agents)?;
+            let agent = Agent::start(options, None, checks, threads, clock, &agents)?;
             Ok(agent)
         };
         regions.iter().map(start).collect()

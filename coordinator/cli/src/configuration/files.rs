@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use serde::de::IgnoredAny;
 use vigilmon_common::text;
-use vigilmon_proto::keys::ALL_LISTS;
+use vigilmon_proto::keys::LISTS;
 use vigilmon_yaml::problems::Unreadable;
 
 use crate::atomic_file::AtomicFile;
@@ -168,7 +168,7 @@ fn looks_like_configuration(path: &Path) -> bool {
     let text = text::decode(&bytes).unwrap_or_default();
     let map = serde_json::from_str::<BTreeMap<String, IgnoredAny>>(&text).unwrap_or_default();
     map.keys()
-        .any(|key| ALL_LISTS.iter().any(|(list, _)| list == key))
+        .any(|key| LISTS.iter().any(|(list, _)| list == key))
 }
 
 fn read(path: &Path, remaining_bytes: &mut u64) -> Result<File, Failure> {

@@ -4,7 +4,7 @@
 use serde_json::{Map, Value, json};
 use vigilmon_common::notify::channel::event;
 use vigilmon_proto::keys::{
-    ALL_LISTS, CHANNEL, HEARTBEAT, HTTP_STEP, Key, MAINTENANCE, MONITOR, OBJECTIVE, REGION, ROUTE,
+    CHANNEL, HEARTBEAT, HTTP_STEP, Key, LISTS, MAINTENANCE, MONITOR, OBJECTIVE, REGION, ROUTE,
     SILENCE, STATUS_PAGE, STEP, Table, ValueType,
 };
 
@@ -22,7 +22,7 @@ pub(crate) fn schema() -> Value {
         table(&MAINTENANCE),
         table(&OBJECTIVE),
     ];
-    let lists = ALL_LISTS.iter().zip(items).map(|((name, help), items)| {
+    let lists = LISTS.iter().zip(items).map(|((name, help), items)| {
         let mut schema = list(items);
         schema["description"] = json!(help);
         ((*name).to_owned(), schema)

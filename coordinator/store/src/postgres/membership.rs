@@ -160,14 +160,6 @@ impl Membership {
         })
     }
 
-    /// Lists the running coordinators other than `me`. It remains only because it is released.
-    pub async fn others(&self, me: &Identity) -> Result<Vec<Identity>, DatabaseError> {
-        let sql =
-            "SELECT name, address FROM vigilmon.member WHERE seen > now() - $1 * interval '1 s'";
-        let rows = self.query(sql, &[seconds(GONE_AFTER)]).await?;
-        Ok(rows.iter().map(identity).filter(|it| it != me).collect())
-    }
-
     /// Like [`Session::members`], in any role.
     pub async fn members(&self) -> Result<Vec<Listed>, DatabaseError> {
         Ok(self.query(MEMBERS, &[]).await?.iter().map(listed).collect())

@@ -14,10 +14,15 @@ use vigilmon_common::time::Time;
 use super::fixture::{Fixture, open_directory};
 use super::samples;
 use crate::backup::RestoreError;
-use crate::{Change, Entry, HistoryNo, HistoryRecord, PendingId, Plain, State, backup};
+use crate::{Change, Entry, HistoryNo, HistoryRecord, PendingId, Plain, State, Stores, backup};
 
 const NEW_EPOCH: Epoch = Epoch::from_bytes([9; 16]);
 const SECOND: Duration = Duration::from_secs(1);
+
+pub(super) async fn backup_of(stores: &Stores, now: Time, pings_until: Time) -> Vec<u8> {
+    let stream = backup::stream(stores.clone(), now, pings_until).await;
+    stream.unwrap().try_concat().await.unwrap()
+}
 
 /// Commits one record of each type, writes a backup to `path`, and returns the state.
 async fn write_sample_backup(fixture: &Fixture, path: &Path) -> State {
@@ -56,10 +61,8 @@ async fn write_sample_backup(fixture: &Fixture, path: &Path) -> State {
         .await
         .unwrap();
     let now = Time::from_secs(1000);
-    let bytes = backup::of(&fixture.stores.state, "1.2.3", now)
-        .await
-        .unwrap();
-    fs::write(path, bytes).unwrap();
+    let entries = fixture.stores.state.export().await.unwrap();
+    fs::write(path, backup::write(&entries, "1.2.3", now)).unwrap();
     fixture.state().await
 }
 
@@ -164,9 +167,9 @@ async fn restore_uses_the_backups_ping_cutoff_as_the_alive_time() {
         ("before the mark", alive - SECOND, alive - SECOND),
         ("after the mark", alive + SECOND, alive),
     ] {
-        let bytes = backup::of_running(&fixture.stores.state, "1", alive, ping_cutoff).await;
+        let bytes = backup_of(&fixture.stores, alive, ping_cutoff).await;
         let file = directory.path().join("backup");
-        fs::write(&file, bytes.unwrap()).unwrap();
+        fs::write(&file, bytes).unwrap();
         let into = directory.path().join(name);
         let read = backup::read(&file, &Plain).unwrap();
         read.restore(&into, &[], NEW_EPOCH).unwrap();
@@ -216,9 +219,9 @@ async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
             Change::PutIncident(Box::new(incident)),
         ];
         fixture.stores.state.commit(changes).await.unwrap();
-        let bytes = backup::of(&fixture.stores.state, "1", miss.downtime.to).await;
+        let entries = fixture.stores.state.export().await.unwrap();
         let file = directory.path().join("backup");
-        fs::write(&file, bytes.unwrap()).unwrap();
+        fs::write(&file, backup::write(&entries, "1", miss.downtime.to)).unwrap();
         let into = directory.path().join(name);
         let read = backup::read(&file, &Plain).unwrap();
         read.restore(&into, &[], NEW_EPOCH).unwrap();
@@ -273,9 +276,7 @@ async fn a_backup_of_a_running_store_is_a_consistent_snapshot() {
     let file = directory.path().join("backup");
     let reading = async {
         for _ in 0..40 {
-            let bytes = backup::of(&fixture.stores.state, "1", Time::EPOCH)
-                .await
-                .unwrap();
+            let bytes = backup_of(&fixture.stores, Time::EPOCH, Time::EPOCH).await;
             fs::write(&file, bytes).unwrap();
             let state = backup::read(&file, &Plain).unwrap().state;
             let generation = state.generations.get("cause").copied().unwrap_or(0);

@@ -6,10 +6,11 @@ use sha2::{Digest, Sha256};
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 use vigilmon_common::time::Time;
 
+use super::backup::backup_of;
 use super::fixture::{files_below, open_directory};
 use super::samples;
 use crate::secret::SecretKey;
-use crate::{Change, PingKeyRecord, backup};
+use crate::{Change, PingKeyRecord};
 
 const TOKENS: [&str; 3] = [
     "canary5f1cPresentToken",
@@ -59,7 +60,7 @@ async fn ping_tokens_are_never_stored_in_plaintext() {
     let stored = state.ping_key.unwrap();
     assert_eq!(*key.unseal_text(&stored.sealed).unwrap(), TOKENS[2]);
 
-    let backup = backup::of(&stores.state, "1", Time::EPOCH).await.unwrap();
+    let backup = backup_of(&stores, Time::EPOCH, Time::EPOCH).await;
     fs::write(directory.path().join("backup"), backup).unwrap();
     stores.close().await.unwrap();
     drop(data);

@@ -59,7 +59,9 @@ fn to_response(spec: HeartbeatSpec) -> v1::Heartbeat {
 
 fn edited(wire: &v1::Heartbeat, mask: &[&str]) -> Result<HeartbeatSpec, Problems> {
     let mask: Vec<String> = mask.iter().map(ToString::to_string).collect();
-    Ok(check(&super::edited(&stored(), wire, &mask)?))
+    let mut problems = Problems::none();
+    let draft = edited_noting(&stored(), wire, &mask, &mut problems);
+    Ok(check(&problems.or(draft)?))
 }
 
 fn with_spec(spec: v1::HeartbeatSpec) -> v1::Heartbeat {
@@ -141,7 +143,9 @@ fn a_cron_field_in_the_mask_requires_a_cron_schedule() {
 #[test]
 fn an_interval_schedule_rejects_a_time_zone() {
     let mask = ["spec.cron.time_zone".to_owned()];
-    let draft = super::edited(&stored(), &with_spec(cron("", "Europe/Berlin")), &mask).unwrap();
+    let (update, mut problems) = (with_spec(cron("", "Europe/Berlin")), Problems::none());
+    let draft = edited_noting(&stored(), &update, &mask, &mut problems);
+    let draft = problems.or(draft).unwrap();
     let problems = draft.check(&Known::default()).unwrap_err();
     assert_eq!(
         problems.to_string(),
