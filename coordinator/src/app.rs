@@ -89,15 +89,6 @@ impl Coordinator {
     /// message includes the fix.
     pub fn start(
         options: Options,
-        local: Local,
-        clock: SharedClock,
-    ) -> BoxFuture<'static, anyhow::Result<Self>> {
-        Self::start_with(options, ExtraOptions::default(), local, clock)
-    }
-
-    /// Like [`Self::start`], with the settings that `Options` lacks.
-    pub fn start_with(
-        options: Options,
         extra: ExtraOptions,
         local: Local,
         clock: SharedClock,
@@ -175,7 +166,6 @@ impl Coordinator {
             demo,
             ca,
             readiness: process.readiness.clone(),
-            http: process.http,
             grpc: process.grpc,
             context: process.data_dir.path().join(context::FILE),
             data: process.data_dir.path().to_owned(),
@@ -235,7 +225,6 @@ pub struct App {
     pub engine: Handle,
     /// Tracks the components that are not ready yet.
     pub readiness: Readiness,
-    pub http: SocketAddr,
     pub grpc: SocketAddr,
     /// The CA certificate for clients, in PEM format.
     pub ca: String,
@@ -250,23 +239,6 @@ pub struct App {
 }
 
 impl App {
-    /// Starts a coordinator and waits until it becomes the leader.
-    ///
-    /// # Errors
-    /// A port is in use, the data directory is unusable, a store is corrupt, or similar. The
-    /// message includes the fix.
-    pub fn start(
-        options: Options,
-        local: Local,
-        clock: SharedClock,
-    ) -> BoxFuture<'static, anyhow::Result<Self>> {
-        Box::pin(async {
-            let coordinator = Coordinator::start(options, local, clock).await?;
-            let app = coordinator.once_leading(&CancellationToken::new()).await?;
-            app.context(COMPONENT_FAILED)
-        })
-    }
-
     /// Creates a single-use sign-in link with the permissions of the context file's token.
     ///
     /// # Errors
@@ -305,11 +277,6 @@ impl App {
     /// See [`Coordinator::wait`].
     pub async fn wait(&self, stop: &CancellationToken) {
         self.coordinator.wait(stop).await;
-    }
-
-    /// See [`Coordinator::change`].
-    pub fn change(&self, options: &Options) {
-        self.coordinator.change(options);
     }
 
     /// See [`Coordinator::shut_down`].

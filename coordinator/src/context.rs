@@ -34,12 +34,6 @@ pub struct Context {
     pub project: String,
 }
 
-/// Creates the context file, or updates it if the endpoint changed or its token is no longer valid.
-pub async fn keep(data: &Path, endpoint: String, engine: &Handle) -> anyhow::Result<PathBuf> {
-    write(data, endpoint, data, &token(data, engine).await?)?;
-    Ok(data.join(FILE))
-}
-
 /// Returns the file's token if it is valid, and otherwise creates one.
 pub(crate) async fn token(data: &Path, engine: &Handle) -> anyhow::Result<String> {
     match read(&data.join(FILE)) {

@@ -112,8 +112,7 @@ async fn serve(
     let tasks = Supervisor::new(CancellationToken::new());
     let stop = Signals::listen()?.watch(&tasks);
     let mut hangups = Hangups::listen()?;
-    let app =
-        Coordinator::start_with(options, extra, Local::default(), SystemClock::shared()).await?;
+    let app = Coordinator::start(options, extra, Local::default(), SystemClock::shared()).await?;
     service::ready();
     service::keep_alive(&tasks, app.liveness());
     loop {

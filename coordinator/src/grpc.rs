@@ -15,7 +15,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use futures_util::FutureExt;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_stream::Stream;
@@ -54,30 +54,8 @@ static REFLECTION: LazyLock<Routes> = LazyLock::new(|| {
 
 pub use vigilmon_api::api::{Api, Coordinators, Enrollment, Surroundings};
 
-/// Serves agents and the public API until `stop`, then waits for in-flight calls.
-pub async fn serve<A, IO>(
-    api: Api,
-    agents: A,
-    reflection: bool,
-    incoming: impl Stream<Item = io::Result<IO>>,
-    stop: impl Future<Output = ()>,
-) -> Result<(), anyhow::Error>
-where
-    A: AgentService,
-    IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
-{
-    let router = router(Gateway::new(api), agents, reflection).await?;
-    let handler = move |request| {
-        router
-            .clone()
-            .oneshot(request)
-            .map(IntoResponse::into_response)
-    };
-    serve_with(handler, incoming, stop).await
-}
-
 /// Serves requests with `handler` until `stop`, then waits for in-flight calls.
-pub(crate) async fn serve_with<F, IO>(
+pub(crate) async fn serve<F, IO>(
     handler: impl Fn(Request) -> F + Clone + Send + 'static,
     incoming: impl Stream<Item = io::Result<IO>>,
     stop: impl Future<Output = ()>,

@@ -65,13 +65,9 @@ impl Health {
     }
 }
 
-/// The router for all web pages, health checks and metrics.
-pub fn router(site: Site, demo: Option<demo::Demo>) -> Router {
-    router_with_gateway(site.gateway(), site, None, demo)
-}
-
-/// Like [`router`], with the gateway that the gRPC server also uses, and optional single sign-on.
-pub(crate) fn router_with_gateway(
+/// The router for all web pages, health checks and metrics, with the gateway that the gRPC server
+/// also uses, and optional single sign-on.
+pub(crate) fn router(
     gateway: Gateway,
     site: Site,
     oidc: Option<OidcAccess>,

@@ -70,12 +70,6 @@ impl SignedIn {
             label => label.to_owned(),
         }
     }
-
-    /// Whether the role allows changes.
-    #[must_use]
-    pub fn may_act(&self) -> bool {
-        matches!(self.role, Role::Admin | Role::Editor)
-    }
 }
 
 /// A shared handle to the sign-in links, sessions and attempt limits. Cheap to clone.

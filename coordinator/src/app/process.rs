@@ -309,7 +309,7 @@ impl Process {
         });
         let (dispatcher, proof) = (self.dispatcher.clone(), Proof::of(&keys.secret));
         let handler = move |request| dispatcher.clone().grpc(request, proof.clone());
-        let serve = grpc::serve_with(handler, connections, stop.cancelled_owned());
+        let serve = grpc::serve(handler, connections, stop.cancelled_owned());
         self.servers.spawn("gRPC server", Policy::Critical, serve);
         Ok(())
     }

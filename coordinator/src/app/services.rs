@@ -55,7 +55,7 @@ impl ServiceBuilder {
             metrics: http::metrics_router(site.clone()),
             http: Routes {
                 status_pages: Some(site.status_pages.clone()),
-                pages: http::router_with_gateway(gateway, site, oidc, self.demo.clone()),
+                pages: http::router(gateway, site, oidc, self.demo.clone()),
                 pings: Some(self.pings.clone()),
                 base: BasePath::of(&settings.public_url),
             }
@@ -69,7 +69,7 @@ impl ServiceBuilder {
             engine: self.engine.clone(),
             readiness: self.process.readiness.clone(),
             hosts: Arc::clone(hosts),
-            status_pages: PublicPages::with_key(
+            status_pages: PublicPages::new(
                 self.engine.clone().into(),
                 self.key.clone(),
                 Some(http_connections()),
@@ -85,7 +85,6 @@ impl ServiceBuilder {
                 addresses: settings.addresses.clone(),
                 mail: settings.smtp.clone(),
             }),
-            stop: self.stop.clone(),
         }
     }
 

@@ -13,7 +13,7 @@ use vigilmon_api::api::access::ack::AckAccess;
 use vigilmon_api::api::access::feed::FeedAccess;
 use vigilmon_api::api::access::health::HealthAccess;
 use vigilmon_api::api::access::session::SessionAccess;
-use vigilmon_api::api::{Api, Gateway, Surroundings, ping};
+use vigilmon_api::api::ping;
 use vigilmon_api::web_sessions::WebSessions;
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 use vigilmon_common::id::StatusPageId;
@@ -43,28 +43,9 @@ pub struct Site {
     /// Validates channels and encrypts their secrets.
     pub channels: Arc<Checker>,
     pub status_pages: PublicPages,
-    /// Ends event streams.
-    pub stop: CancellationToken,
 }
 
 impl Site {
-    /// A gateway without the parts that a `Site` lacks, such as the data directory and join tokens.
-    pub(crate) fn gateway(&self) -> Gateway {
-        Gateway::new(Api {
-            engine: self.engine.clone(),
-            public_url: self.public_url.as_str().trim_end_matches('/').into(),
-            key: self.key.clone(),
-            channels: Arc::clone(&self.channels),
-            surroundings: Surroundings {
-                smtp: self.channels.mail.clone(),
-                ..Surroundings::default()
-            },
-            stop: self.stop.clone(),
-            web_sessions: self.web_sessions.clone(),
-            demo: None,
-        })
-    }
-
     pub(crate) fn health_access(&self) -> HealthAccess {
         self.engine.clone().into()
     }

@@ -99,7 +99,9 @@ impl Fixture {
         let pings = Pings::new(engine.clone(), key.clone());
         let hosts = Hosts::new(&PUBLIC_URL.parse().expect("a URL"), None);
         let pages = PublicPages::new(
-            engine.clone(),
+            engine.clone().into(),
+            key.clone(),
+            None,
             PUBLIC_URL,
             Arc::new(hosts),
             tasks.stop_token(),

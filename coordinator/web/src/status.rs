@@ -36,7 +36,6 @@ use vigilmon_api::secret::SecretKey;
 use vigilmon_common::duration;
 use vigilmon_common::status_page::subscriber::LinkPurpose;
 use vigilmon_common::uptime::DAY;
-use vigilmon_runtime::random;
 
 use self::cache::Cache;
 use self::document::Document;
@@ -119,21 +118,9 @@ impl CustomDomain {
 }
 
 impl PublicPages {
-    /// The pages of an engine, served below `public_url`. Sessions of private pages are signed with a
-    /// temporary key, so they end with the process.
-    #[must_use]
+    /// The pages of an engine, served below `public_url`. `key` signs the sessions of private pages, and
+    /// `http_connections` is the HTTP server's connection limit.
     pub fn new(
-        engine: impl Into<StatusPageAccess>,
-        public_url: &str,
-        hosts: Arc<Hosts>,
-        stop: CancellationToken,
-    ) -> Self {
-        let key = SecretKey::from_bytes(&random::bytes());
-        Self::with_key(engine.into(), key, None, public_url, hosts, stop)
-    }
-
-    /// Like [`Self::new`], with the key that signs sessions and the HTTP server's connection limit.
-    pub fn with_key(
         access: StatusPageAccess,
         key: SecretKey,
         http_connections: Option<usize>,

@@ -224,8 +224,7 @@ async fn serve(
     };
     let limits = vigilmon_runtime::capacity::reserve_built_in(regions.len());
     let extra = extra.with_built_in_agents();
-    let coordinator =
-        Coordinator::start_with(options, extra, local, SharedClock::clone(&clock)).await?;
+    let coordinator = Coordinator::start(options, extra, local, SharedClock::clone(&clock)).await?;
     if let Some(context) = coordinator.standing_by(&stop).await {
         // Apply now. Applying at failover would undo the edits made in the meantime.
         if let Some(desired) = desired.take()

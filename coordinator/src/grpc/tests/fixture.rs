@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::response::IntoResponse;
+use futures_util::FutureExt;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_stream::Stream;
@@ -12,6 +14,7 @@ use tonic::metadata::MetadataValue;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Response, Status, Streaming, async_trait};
+use tower::ServiceExt;
 use vigilmon_api::api::Gateway;
 use vigilmon_api::web_sessions::WebSessions;
 use vigilmon_common::address::AddressPolicy;
@@ -39,7 +42,7 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store::memory;
 use vigilmon_store::secret::SecretKey;
 
-use crate::grpc::{Api, Surroundings, serve};
+use crate::grpc::{Api, Surroundings, router, serve};
 
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -89,7 +92,11 @@ impl Fixture {
             web_sessions: WebSessions::default(),
             demo: None,
         };
-        let (gateway, sessions) = (Gateway::new(api.clone()), api.web_sessions.clone());
+        let sessions = api.web_sessions.clone();
+        let gateway = Gateway::new(api);
+        let router = router(gateway.clone(), NoAgents, true)
+            .await
+            .expect("the router is built");
         let listener = TcpListener::bind("127.0.0.1:0")
             .await
             .expect("a free port is available");
@@ -99,7 +106,13 @@ impl Fixture {
         let stop = tasks.stop_token();
         tasks.spawn("grpc", Policy::Critical, async move {
             let incoming = TcpListenerStream::new(listener);
-            serve(api, NoAgents, true, incoming, stop.cancelled_owned()).await
+            let handler = move |request| {
+                router
+                    .clone()
+                    .oneshot(request)
+                    .map(IntoResponse::into_response)
+            };
+            serve(handler, incoming, stop.cancelled_owned()).await
         });
         let endpoint = Endpoint::from_shared(format!("http://{address}")).expect("a URL");
         let channel = endpoint.connect().await.expect("the server listens");

@@ -357,7 +357,14 @@ async fn a_live_stream_beyond_256_is_rejected_until_one_ends() {
     page(&fixture, &["import".to_owned()], "Acme").await;
     let url = "http://127.0.0.1:8440";
     let hosts = Arc::new(Hosts::new(&url.parse().unwrap(), None));
-    let pages = PublicPages::new(fixture.engine.clone(), url, hosts, CancellationToken::new());
+    let pages = PublicPages::new(
+        fixture.engine.clone().into(),
+        fixture.key.clone(),
+        None,
+        url,
+        hosts,
+        CancellationToken::new(),
+    );
     let one = fixture.engine.status_page("acme").unwrap();
     let open = || live::stream(&pages, &one, &Uri::from_static("/status/acme/live"));
 
