@@ -103,7 +103,7 @@ pub use declined::{Decline, PassedRegions};
 pub use flapping::Flapping;
 pub(crate) use inconclusive::is_fault;
 pub use interface::Checks;
-pub use interface::{AgentStatus, CheckNow, Durable, DurableOf, Effect, Input, LastStatus};
+pub use interface::{AgentStatus, CheckNow, Durable, Effect, Input, LastStatus};
 pub use issues::{AgentIssue, AgentIssueKind};
 pub use outvoted::Outvoted;
 pub use pending::PendingOutage;

@@ -44,7 +44,7 @@ mod token;
 #[cfg(test)]
 mod tests;
 
-pub use availability::{Availability, GAP_MAX, Gap, Intake, MARK_EVERY, SET_BACK_MIN};
+pub use availability::{Availability, GAP_MAX, Gap, Intake, MARK_EVERY};
 pub use bodies::Bodies;
 pub use deadlines::{Deadlines, Due, FIRES_AFTER};
 pub use disruptions::Disruptions;
@@ -59,9 +59,9 @@ pub use interface::{
 };
 pub use marks::{Mark, marks};
 pub use output::{last_output_line, output_excerpt, stored_output};
-pub use ping::{AGENT_MAX, MESSAGE_MAX, Method, Ping, RID_MAX, Signal, failure_message, is_rid};
+pub use ping::{AGENT_MAX, MESSAGE_MAX, Method, Ping, Signal, failure_message, is_rid};
 pub use report::{Report, Unclear};
-pub use schedule::{Cron, Expected, InvalidSchedule, Schedule, Spelling, TIME_ZONE_DEFAULT};
+pub use schedule::{Cron, InvalidSchedule, Schedule, Spelling, TIME_ZONE_DEFAULT};
 pub use slug::{slug, slug_in_url, slug_taken};
 pub use state::HeartbeatState;
 pub use token::is_uuid;

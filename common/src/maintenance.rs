@@ -25,7 +25,7 @@ mod record;
 
 pub use exclusion::Exclusion;
 use index::SpanIndex;
-pub use public::{LISTED_AHEAD, PublicWindow, WindowKey};
+pub use public::{LISTED_AHEAD, PublicWindow};
 pub use record::{FormerIdentity, Identity, LogChange, Record, RecordKey, Revision, Target};
 
 /// The number of records in a project's log at which new windows are rejected.

@@ -17,7 +17,7 @@ use std::net::IpAddr;
 use vigilmon_model::text;
 
 use self::columns::Cells;
-pub use self::entry::{Check, Entry};
+pub use self::entry::Entry;
 pub use self::names::Names;
 use self::table::Header;
 

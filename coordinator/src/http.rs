@@ -41,7 +41,7 @@ pub use readiness::Readiness;
 pub(crate) use routes::{Client, Handler, Routes};
 pub(crate) use serve::Admission;
 pub use serve::{HttpServer, serve};
-pub use vigilmon_web::hosts::{Hosts, Peer};
+pub use vigilmon_web::hosts::Hosts;
 pub use vigilmon_web::status::PublicPages;
 
 /// Timeout for page and health check requests.

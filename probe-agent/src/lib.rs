@@ -32,7 +32,7 @@ use vigilmon_runtime::{random, tls};
 pub use control::Control;
 pub use link::InvalidLink;
 pub use metrics::Metrics;
-pub use options::{Coordinators, InvalidCoordinator, Options};
+pub use options::{Coordinators, Options};
 pub use runner::Status;
 pub use threads::Threads;
 

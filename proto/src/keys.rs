@@ -46,7 +46,7 @@ mod status_page;
 pub mod text;
 
 pub use channel::REPORT;
-pub use channel::{CHANNEL, DISCORD, EMAIL, REGION, SLACK, WEBHOOK};
+pub use channel::{CHANNEL, REGION};
 pub use check::multistep::HTTP_STEP;
 pub use field::{Case, Field};
 pub use heartbeat::HEARTBEAT;

@@ -13,9 +13,9 @@ use vigilmon_common::result::{CheckResult, Phases};
 use vigilmon_common::schedule::{
     self, CheckRequest, DueRun, Now, SCRIPTS_DEFAULT, Scheduler, Target, Ticket,
 };
-use vigilmon_common::session::AgentMessage;
 use vigilmon_common::session::agent::{AgentEnd, Effect, Input, Limits, Settings, What};
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
+use vigilmon_common::session::messages::AgentMessage;
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
 

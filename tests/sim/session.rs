@@ -9,11 +9,11 @@ use vigilmon_common::id::{AgentId, MonitorId, SessionId};
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::Outcome;
 use vigilmon_common::result::{CheckResult, Run};
+use vigilmon_common::session::agent;
 use vigilmon_common::session::coordinator::{
     Admitted, CREDITS, Closed, CoordinatorEnd, Effect, Input,
 };
-use vigilmon_common::session::messages::Ack;
-use vigilmon_common::session::{AgentMessage, CoordinatorMessage, agent};
+use vigilmon_common::session::messages::{Ack, AgentMessage, CoordinatorMessage};
 use vigilmon_engine::engine::{Arrival, SESSION_QUEUE, ToAgent};
 use vigilmon_proto::convert::session::{agent_message_from_wire, batch_from_wire};
 use vigilmon_proto::v1;

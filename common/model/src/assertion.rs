@@ -10,6 +10,6 @@ mod pattern;
 pub mod white_space;
 
 pub use evaluate::{CheckedResponse, Needed, Verdict, judge, judge_latency, needed};
-pub use json::{InvalidJsonAssertion, JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
-pub use path_guard::{PATH_MAX, Refused};
+pub use json::{JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
+pub use path_guard::Refused;
 pub use pattern::{InvalidPattern, PATTERN_MAX, Pattern};

@@ -27,15 +27,15 @@ mod misread_login;
 mod status_set;
 
 pub use check_hash::{CheckHash, CheckHasher};
-pub use compact::{CompactKind, CompactMonitor, CompactSpec, SharedSettings};
-pub use destination::{Destination, MovedSecrets};
+pub use compact::{CompactKind, CompactMonitor, CompactSpec};
+pub use destination::MovedSecrets;
 pub use draft::{Known, MonitorDraft};
 pub use fields::{description_field, fields, labels_field, notify_field, runbook_field};
 pub(crate) use invert::missing_capability;
 pub use invert::{INVERT, display_target};
 pub use kind::*;
 pub use misread_login::{MISREAD_LOGIN, has_misread_login};
-pub use status_set::{InvalidStatusSet, StatusSet};
+pub use status_set::StatusSet;
 
 /// The validated configuration of a monitor.
 #[derive(Clone, Debug, Eq, PartialEq)]

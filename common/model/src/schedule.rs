@@ -36,12 +36,10 @@ mod timers;
 pub use assignment::{Assignment, CheckSpec};
 pub use compact::CompactAssignment;
 pub use concurrency::{Limits, SCRIPTS_DEFAULT};
-pub use events::{
-    CheckRequest, DueRun, Effect, Input, Load, NO_MONITOR, Now, Refusal, Target, Ticket,
-};
+pub use events::{CheckRequest, DueRun, Effect, Input, NO_MONITOR, Now, Refusal, Target, Ticket};
 pub use grid::Grid;
 pub use placement::Placement;
-pub use scheduler::{ASKS_MAX, ASKS_PER_MONITOR, Scheduler};
+pub use scheduler::{ASKS_PER_MONITOR, Scheduler};
 
 #[cfg(test)]
 mod tests;

@@ -29,8 +29,6 @@ pub mod clock;
 pub mod coordinator;
 pub mod messages;
 
-pub use messages::{AgentMessage, CoordinatorMessage};
-
 #[cfg(test)]
 mod testing;
 #[cfg(test)]

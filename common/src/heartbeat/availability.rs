@@ -16,7 +16,7 @@ pub const MARK_EVERY: Duration = Duration::from_secs(5);
 /// A longer gap between two polls is downtime.
 pub const GAP_MAX: Duration = Duration::from_secs(6);
 /// A larger backward difference is a clock step rather than drift.
-pub const SET_BACK_MIN: Duration = Duration::from_secs(1);
+const SET_BACK_MIN: Duration = Duration::from_secs(1);
 /// How long the server must stay below its connection limit, so that queued pings have been read.
 const BACKLOG_DRAIN_TIME: Duration = Duration::from_secs(1);
 

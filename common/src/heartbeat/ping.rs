@@ -9,7 +9,7 @@ use vigilmon_model::text::Lookalike;
 use vigilmon_model::time::Time;
 
 /// Longest run id, in characters of `A-Za-z0-9._-`.
-pub const RID_MAX: usize = 64;
+const RID_MAX: usize = 64;
 /// The maximum stored length of a user agent, in characters.
 pub const AGENT_MAX: usize = 100;
 /// The maximum length of a failure message in alerts, in characters.

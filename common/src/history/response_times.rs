@@ -20,7 +20,7 @@ mod span;
 #[cfg(test)]
 mod tests;
 
-pub use sketch::{InvalidSketch, Sketch};
+pub use sketch::Sketch;
 pub use span::{HOUR, SteppedSpan};
 
 /// The fields of a result that a summary needs.

@@ -22,7 +22,7 @@ mod edit;
 #[cfg(test)]
 mod tests;
 
-pub use concurrent::{CONCURRENT_WINDOW, Concurrent, ConcurrentIncident, Onset, Relation};
+pub use concurrent::{CONCURRENT_WINDOW, Concurrent, Onset, Relation};
 pub use edit::{AuditRecord, EDIT_WINDOW, Edit, EditKind};
 
 /// How many earlier incidents of a monitor are examined.

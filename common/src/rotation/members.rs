@@ -14,7 +14,7 @@ pub type FindChannel<'a> = &'a dyn Fn(&str) -> Option<ChannelId>;
 
 /// Splits `A+B` into channel names. Empty names remain, so that validation reports them.
 #[must_use]
-pub fn split_member(text: &str) -> Vec<String> {
+fn split_member(text: &str) -> Vec<String> {
     text.split('+').map(|name| name.trim().to_owned()).collect()
 }
 

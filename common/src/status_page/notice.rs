@@ -26,7 +26,6 @@ mod suggestion;
 pub use affected::{Affected, Impact, ImpactPeriod, Impacts};
 pub use backdated::EARLIEST_START;
 pub use order::{LISTED_MAX, posts_max};
-pub use suggestion::Suggestion;
 
 /// Longest title of a notice, in characters.
 pub const TITLE_MAX: usize = 100;

@@ -39,7 +39,7 @@ use super::undo::{ObjectId, Removal};
 pub struct CommitNo(pub u64);
 
 /// The ID of an outbox entry: [`OutboxEntry::id`].
-pub type RowId = u64;
+pub(crate) type RowId = u64;
 
 /// One change to the state. A `Put` replaces the record with the same ID.
 #[derive(Clone, Debug, PartialEq)]

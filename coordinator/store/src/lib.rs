@@ -69,7 +69,7 @@ pub mod undo;
 
 pub use change::{
     AgentRecord, AgentTokenRecord, ApiTokenRecord, Change, CommitNo, IncomingKey, PingKeyRecord,
-    RegionRecord, Role, RowId, State,
+    RegionRecord, Role, State,
 };
 pub use data_dir::{DataDir, DataDirError};
 pub use disk_history::DiskHistory;

@@ -22,7 +22,7 @@ mod machine;
 mod server_tls;
 
 pub use machine::{host_name, server_names};
-pub use server_tls::{Certificate, CertificateError, ServerTls};
+pub use server_tls::{Certificate, ServerTls};
 
 /// The CA certificate's file in the data directory.
 pub const CA_FILE: &str = "ca.pem";

@@ -89,7 +89,7 @@ macro_rules! channel_table {
 pub static CHANNEL: Table<v1::Channel> = with_services!(channel_table);
 
 #[rustfmt::skip] // one or two lines per key
-pub static SLACK: Table<v1::Channel> = Table {
+static SLACK: Table<v1::Channel> = Table {
     what: slack::SLACK.what,
     keys: &[
         setting(&slack::SLACK.settings[0], kind!(Slack, "slack", url)),
@@ -98,7 +98,7 @@ pub static SLACK: Table<v1::Channel> = Table {
 };
 
 #[rustfmt::skip] // one or two lines per key
-pub static DISCORD: Table<v1::Channel> = Table {
+static DISCORD: Table<v1::Channel> = Table {
     what: discord::DISCORD.what,
     keys: &[
         setting(&discord::DISCORD.settings[0], kind!(Discord, "discord", url)),
@@ -107,7 +107,7 @@ pub static DISCORD: Table<v1::Channel> = Table {
 };
 
 #[rustfmt::skip] // one or two lines per key
-pub static WEBHOOK: Table<v1::Channel> = Table {
+static WEBHOOK: Table<v1::Channel> = Table {
     what: "a webhook channel",
     keys: &[
         key("url", Secret(kind!(Webhook, "webhook", url)), "HTTP or HTTPS URL of the endpoint").required()
@@ -124,7 +124,7 @@ pub static WEBHOOK: Table<v1::Channel> = Table {
 };
 
 #[rustfmt::skip] // one or two lines per key
-pub static EMAIL: Table<v1::Channel> = Table {
+static EMAIL: Table<v1::Channel> = Table {
     what: "an email channel",
     keys: &[
         key("to", Names(kind!(Email, "email", to)), "Recipient email addresses").required()

@@ -6,7 +6,7 @@
 //! if a filter [compiles regular expressions](compiles_patterns).
 
 /// Longest path, in bytes.
-pub const PATH_MAX: usize = 1024;
+pub(super) const PATH_MAX: usize = 1024;
 /// Deepest nesting of brackets and parentheses.
 const DEPTH_MAX: usize = 64;
 /// The limit on `..` steps. Each can multiply the selected nodes by the document's depth.

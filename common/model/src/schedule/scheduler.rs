@@ -16,7 +16,7 @@ use crate::outcome::{Reason, ReasonCode};
 use crate::time::Time;
 
 /// Maximum number of concurrent requests for checks that belong to no assigned monitor.
-pub const ASKS_MAX: usize = 1024;
+pub(super) const ASKS_MAX: usize = 1024;
 /// Maximum number of concurrent requests for one monitor, which limits how many of its checks
 /// overlap: a confirmation round, a manual check, and two verifications for its dependencies. A
 /// verification can start while slower agents still run the previous one.

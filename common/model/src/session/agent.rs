@@ -41,10 +41,10 @@ mod retained;
 mod saved;
 mod summaries;
 
-pub use assignment_state::{Change, MONITORS_MAX, Upsert};
-pub use checkpoints::{Checkpoint, Checkpoints, RESULTS_INTERVAL, RETRY_INTERVAL};
-pub use on_demand::{RunNow, WAITING_MAX, WAITS_FOR, What};
-pub use retained::{KEEP_ACKED, Limits};
+pub use assignment_state::{Change, MONITORS_MAX};
+pub use checkpoints::{Checkpoint, Checkpoints, RETRY_INTERVAL};
+pub use on_demand::{RunNow, What};
+pub use retained::Limits;
 pub use saved::{Saved, SavedAssignment};
 
 use assignment_state::AssignmentState;

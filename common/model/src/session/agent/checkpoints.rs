@@ -12,7 +12,7 @@ use crate::session::assignment::Position;
 use crate::time::Time;
 
 /// The minimum time between writes of the results, and so the most that a crash loses.
-pub const RESULTS_INTERVAL: Duration = Duration::from_secs(30);
+const RESULTS_INTERVAL: Duration = Duration::from_secs(30);
 /// The time before a failed disk operation is retried.
 pub const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 /// Combines the many changes of a bulk edit into few writes.

@@ -13,9 +13,9 @@ use crate::session::messages::{CheckNow, Target};
 use crate::time::Time;
 
 /// The maximum number of deferred requests. The oldest is dropped on overflow.
-pub const WAITING_MAX: usize = 1024;
+const WAITING_MAX: usize = 1024;
 /// How long a request may be deferred. It is useless once its confirmation round has ended.
-pub const WAITS_FOR: Duration = Duration::from_secs(60);
+const WAITS_FOR: Duration = Duration::from_secs(60);
 
 /// An on-demand check request that is ready to run.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -34,7 +34,7 @@ impl Limits {
 }
 
 /// How long acked results are kept.
-pub const KEEP_ACKED: Duration = Duration::from_secs(5 * 60);
+const KEEP_ACKED: Duration = Duration::from_secs(5 * 60);
 /// Shedding scans the whole buffer, so it frees `1 / SHED_DIVISOR` of the limit each time.
 const SHED_DIVISOR: usize = 16;
 /// Each gap is one message, and every monitor can have one. Sent together, they would overflow the
