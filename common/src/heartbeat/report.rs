@@ -18,7 +18,8 @@
 //! body they usually mean something else, such as an HTTP status.
 //!
 //! Empty values (usually unset shell variables) and invalid JSON are ignored, with a warning to the
-//! sender.
+//! sender. So is an unrecognized value in a body. In a query, it is usually one of the many words
+//! for a job that did not succeed, such as `cancelled`, and so becomes [`Report::unrecognized`].
 
 use std::fmt;
 
@@ -67,6 +68,13 @@ const WORDS: [(&str, Signal); 32] = [
     ("false", Signal::Fail),
 ];
 
+/// Unrecognized values that do not indicate a failure. They are not in [`WORDS`], where they would
+/// override a failure in the body.
+const HARMLESS_VALUES: [&str; 13] = [
+    "0", "200", "204", "active", "alive", "online", "pass", "yes", "pending", "queued", "running",
+    "skipped", "starting",
+];
+
 /// Each parameter's name and type, and whether it also counts in a body.
 const PARAMETERS: [(&str, ParameterKind, bool); 14] = [
     ("status", ParameterKind::State, true),
@@ -91,8 +99,9 @@ const JSON_END_MAX: usize = 2_000;
 const WRAPPER_KEY: &str = "check_in";
 /// The default message in Uptime Kuma's ping URLs, which adds nothing to `status`.
 const KUMA_DEFAULT_MESSAGE: &str = "ok";
-/// The exit code parameter of Dead Man's Snitch, where an empty value means success.
-const MAY_BE_EMPTY: &str = "s";
+/// The exit code parameter of Dead Man's Snitch, where an empty value means success. Its name is so
+/// short that any other text probably has another purpose.
+const SNITCH_EXIT_CODE: &str = "s";
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum ParameterKind {
@@ -122,11 +131,14 @@ pub struct Report {
     /// The run ID.
     pub rid: Option<Box<str>>,
     pub message: Option<String>,
-    /// Warnings about ignored input.
+    /// A failure message that quotes the query's first unrecognized result. The ping is a failure
+    /// if it has one and no signal.
+    pub unrecognized: Option<String>,
+    /// Warnings about invalid input.
     pub unclear: Vec<Unclear>,
 }
 
-/// A warning about an invalid parameter or body that was ignored.
+/// A warning about an invalid parameter or body.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Unclear(Cause);
 
@@ -134,6 +146,11 @@ pub struct Unclear(Cause);
 enum Cause {
     /// A parameter has an invalid value.
     Value {
+        name: &'static str,
+        kind: ParameterKind,
+    },
+    /// A parameter has an invalid value that counts as a failure.
+    Failure {
         name: &'static str,
         kind: ParameterKind,
     },
@@ -165,6 +182,7 @@ impl fmt::Display for Unclear {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (problem, kind) = match self.0 {
             Cause::Value { name, kind } => (format!("ignored invalid {name}"), kind),
+            Cause::Failure { name, kind } => (format!("counted invalid {name} as a failure"), kind),
             Cause::Empty { name, kind } => {
                 let problem = format!("ignored empty {name} (possibly an unset variable)");
                 (problem, kind)
@@ -300,7 +318,7 @@ impl Report {
             return;
         };
         if value.is_empty() {
-            if kind.is_signal() && name != MAY_BE_EMPTY {
+            if kind.is_signal() && name != SNITCH_EXIT_CODE {
                 self.add_warning(Unclear(Cause::Empty { name, kind }));
             }
             return;
@@ -330,7 +348,14 @@ impl Report {
         };
         match signal {
             Some(signal) => self.signal = Some(prevailing_signal(self.signal, signal)),
-            None => self.add_warning(Unclear(Cause::Value { name, kind })),
+            None if in_body || name == SNITCH_EXIT_CODE || is_harmless(value) => {
+                self.add_warning(Unclear(Cause::Value { name, kind }));
+            }
+            None => {
+                self.unrecognized
+                    .get_or_insert_with(|| format!("unrecognized {name}={value}"));
+                self.add_warning(Unclear(Cause::Failure { name, kind }));
+            }
         }
     }
 
@@ -360,6 +385,12 @@ fn parse_status(text: &str) -> Option<Signal> {
     let mut words = WORDS.into_iter();
     let found = words.find(|(word, _)| word.eq_ignore_ascii_case(text));
     found.map(|(_, signal)| signal)
+}
+
+/// Whether a value that is invalid for its parameter still suggests a healthy job.
+fn is_harmless(text: &str) -> bool {
+    let mut harmless = HARMLESS_VALUES.into_iter();
+    harmless.any(|it| it.eq_ignore_ascii_case(text)) || parse_status(text) == Some(Signal::Success)
 }
 
 /// Exit codes can exceed a byte on Windows, and can be negative in Python.

@@ -76,6 +76,15 @@ struct AcceptedPing {
     created: bool,
 }
 
+/// The combined parameters of a ping's path, query and body.
+struct MergedReport {
+    signal: Signal,
+    rid: Option<Box<str>>,
+    /// The message for a failure.
+    message: Option<Box<str>>,
+    unclear: Vec<Unclear>,
+}
+
 struct StoredPing {
     created: bool,
     /// Values that could not be interpreted. They are reported, but the ping still counts.
@@ -275,22 +284,17 @@ impl Pings {
             true => Report::default(),
             false => Report::of_body(content_type.unwrap_or_default(), &read.held),
         };
-        let message = accepted
-            .report
-            .message
-            .as_ref()
-            .or(of_body.message.as_ref());
-        let message = message.and_then(|text| failure_message(text));
-        let (signal, rid, unclear) = merge_reports(accepted.signal, &accepted.report, of_body);
+        let merged = merge_reports(accepted.signal, &accepted.report, of_body);
         let excerpt = || output_excerpt(&read.held);
-        let message = signal
+        let message = merged
+            .signal
             .is_failure()
-            .then(|| message.or_else(excerpt))
+            .then(|| merged.message.or_else(excerpt))
             .flatten();
         let (body, body_size) = body_to_store(accepted.report.message, &read);
         let request = PingRequest {
-            signal,
-            rid,
+            signal: merged.signal,
+            rid: merged.rid,
             method: accepted.method,
             from: Some(from),
             agent: user_agent(headers),
@@ -302,7 +306,7 @@ impl Pings {
         match timeout(STORE_TIMEOUT, stored).await {
             Ok(Ok(())) => Ok(StoredPing {
                 created: accepted.created,
-                unclear,
+                unclear: merged.unclear,
             }),
             Ok(Err(PingRefusal::Gone)) => Err(PingError::Unknown),
             Ok(Err(rejection)) => Err(PingError::Unavailable(rejection.to_string().into())),
@@ -320,20 +324,22 @@ impl Pings {
     }
 }
 
-/// Determines the signal and run ID. The path overrides the query, which overrides the body. The
-/// default is success.
-fn merge_reports(
-    path: Option<Signal>,
-    query: &Report,
-    body: Report,
-) -> (Signal, Option<Box<str>>, Vec<Unclear>) {
+/// The path overrides the query, which overrides the body. Without a signal, the ping is a success,
+/// unless the query has an unrecognized result.
+fn merge_reports(path: Option<Signal>, query: &Report, body: Report) -> MergedReport {
     let signal = path.or(query.signal).or(body.signal);
-    let rid = query.rid.clone().or(body.rid);
-    let unclear = query.unclear.iter().copied().chain(body.unclear);
     // An unrecognized status matters only if nothing else set the signal.
+    let unrecognized = query.unrecognized.as_deref().filter(|_| signal.is_none());
     let matters = |unclear: &Unclear| unclear.is_of_run() || signal.is_none();
-    let unclear = unclear.filter(matters).collect();
-    (signal.unwrap_or(Signal::Success), rid, unclear)
+    let default = unrecognized.map_or(Signal::Success, |_| Signal::Fail);
+    let message = query.message.as_deref().or(body.message.as_deref());
+    let unclear = query.unclear.iter().copied().chain(body.unclear);
+    MergedReport {
+        signal: signal.unwrap_or(default),
+        rid: query.rid.clone().or(body.rid),
+        message: message.or(unrecognized).and_then(failure_message),
+        unclear: unclear.filter(matters).collect(),
+    }
 }
 
 /// The body to store and its full size. The query's message becomes the first line.

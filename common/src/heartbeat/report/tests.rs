@@ -95,15 +95,15 @@ fn the_worst_of_several_parameters_wins() {
 
 #[test]
 fn an_invalid_value_is_reported_once_with_the_valid_ones() {
-    let state = "ignored invalid status: use up, down or start";
+    let state = "counted invalid status as a failure: use up, down or start";
     assert_eq!(warnings("status=purple&status=green"), [state]);
     // A number is ambiguous: 1 means failure as an exit code, but success as a boolean.
     assert_eq!(warnings("status=1"), [state]);
     assert_eq!(
         warnings("exit_code=many&success=perhaps"),
         [
-            "ignored invalid exit_code: use an integer",
-            "ignored invalid success: use true or false"
+            "counted invalid exit_code as a failure: use an integer",
+            "counted invalid success as a failure: use true or false"
         ]
     );
     for nothing in [
@@ -115,6 +115,24 @@ fn an_invalid_value_is_reported_once_with_the_valid_ones() {
     ] {
         assert_eq!(Report::of_query(nothing), Report::default(), "{nothing}");
     }
+}
+
+#[test]
+fn only_a_query_value_that_may_mean_a_failure_is_unrecognized() {
+    let first = Report::of_query("status=Cancelled&exit_code=KILL").unrecognized;
+    assert_eq!(first.as_deref(), Some("unrecognized status=Cancelled"));
+    let harmless = HARMLESS_VALUES.map(|it| format!("status={}", it.to_uppercase()));
+    let others = ["status=", "s=newsletter", "exit_code=ok", "success=done"];
+    for query in harmless.iter().map(String::as_str).chain(others) {
+        let report = Report::of_query(query);
+        assert_eq!(
+            (report.signal, report.unrecognized),
+            (None, None),
+            "{query}"
+        );
+    }
+    let body = Report::of_body(FORM, b"status=cancelled");
+    assert_eq!(body.unrecognized, None);
 }
 
 #[test]
@@ -311,7 +329,7 @@ fn the_docs_list_every_parameter_and_status() {
         };
         assert!(rows(expected).contains(&format!("`{word}`")), "{word}");
     }
-    for (name, _, _) in PARAMETERS {
+    for name in PARAMETERS.map(|it| it.0).into_iter().chain(HARMLESS_VALUES) {
         assert!(table.contains(&format!("`{name}`")), "{name}");
     }
 }

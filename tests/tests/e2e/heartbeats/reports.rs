@@ -50,6 +50,11 @@ fn pings_written_for_other_tools_keep_their_meaning() {
         // The path overrides the query.
         ("/fail?status=up", &[], "fail"),
         ("/start?exit_code=1", &[], "start"),
+        // An unrecognized value matters only if nothing else has a signal.
+        ("/0?status=purple", &[], "exit 0"),
+        ("?status=purple&exit_code=0", &[], "exit 0"),
+        ("?status=purple", &["-d", "status=ok"], "success"),
+        ("?status=running", &["-d", "status=failed"], "fail"),
     ] {
         let ping_url = format!("{url}{query}");
         let sent = [more, &[ping_url.as_str()]].concat();
@@ -58,6 +63,10 @@ fn pings_written_for_other_tools_keep_their_meaning() {
         assert_eq!(signals(&shown)[0], signal, "{query} {more:?}");
     }
     let response = curl(&[&format!("{url}?status=purple")]);
+    let expected = "OK; counted invalid status as a failure: use up, down or start";
+    assert_eq!(response, expected);
+    assert_eq!(signals(&fixture.show("job"))[0], "fail");
+    let response = curl(&["-d", "status=purple", &url]);
     let expected = "OK; ignored invalid status: use up, down or start";
     assert_eq!(response, expected);
     assert_eq!(signals(&fixture.show("job"))[0], "success");

@@ -234,7 +234,7 @@ async fn ping_formats_of_other_tools_keep_their_meaning() {
         ("/fail?status=up", "OK", Signal::Fail),
         ("/start?status=purple", "OK", Signal::Start),
         (
-            "?status=purple",
+            "?status=running",
             "OK; ignored invalid status: use up, down or start",
             Signal::Success,
         ),
@@ -261,6 +261,31 @@ async fn ping_formats_of_other_tools_keep_their_meaning() {
     assert_eq!(pings[0].message.as_deref(), Some("disk full"));
     assert!(pings[1..].iter().all(|ping| ping.message.is_none()));
     assert_eq!(pings[1].body_size, 0, "a default message is not stored");
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn an_unrecognized_value_in_the_query_is_a_failure_that_quotes_it() {
+    let fixture = Fixture::start().await;
+    let heartbeat = fixture.heartbeat("nightly").await;
+    let path = format!("/ping/{}", heartbeat.token);
+    let cases = [
+        ("status=cancelled", "unrecognized status=cancelled"),
+        ("STATE=exit-code", "unrecognized state=exit-code"),
+        ("status=1", "unrecognized status=1"),
+        ("exit_code=KILL", "unrecognized exit_code=KILL"),
+        ("success=perhaps", "unrecognized success=perhaps"),
+        ("status=running&state=a%0Ab", "unrecognized state=a b"),
+        ("status=cancelled&msg=by+ana", "by ana"),
+    ];
+    for (query, _) in cases {
+        let response = fixture.request("GET", &format!("{path}?{query}")).await;
+        assert_eq!(response.status, 200, "{query}");
+        assert!(response.body.contains("as a failure"), "{response:?}");
+    }
+    let pings = fixture.pings(heartbeat.id).await;
+    let stored = Vec::from_iter(pings.iter().map(|it| (it.signal, it.message.as_deref())));
+    assert_eq!(stored, cases.map(|(_, text)| (Signal::Fail, Some(text))));
     fixture.stop().await;
 }
 
