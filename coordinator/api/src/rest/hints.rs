@@ -82,6 +82,10 @@ pub(super) fn remedy(text: &str) -> String {
     {
         return format!("use the key `{}` instead", kind.replace('-', "_"));
     }
+    // The commands that follow contain names.
+    if text.starts_with("to rename it, first run ") {
+        return "first rename the stored one with `PATCH`, or remove it with `DELETE`".to_owned();
+    }
     if let Some(text) = without_clearing_note(text) {
         return remedy(text).replace("remove this option", "set this key to null");
     }

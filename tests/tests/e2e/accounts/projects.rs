@@ -312,7 +312,7 @@ fn projects_with_the_same_names_have_separate_histories() {
     background::send(Method::POST, link, "application/x-www-form-urlencoded", b"").unwrap();
     assert_eq!(acme.column("/audit?page_size=1", "actor"), ["link in chat"]);
 
-    let spec = json!({ "every_seconds": 3600, "labels": { "team": "ops" } });
+    let spec = json!({ "every_seconds": 7200, "labels": { "team": "ops" } });
     let mut request = json!({
         "configuration": { "heartbeats": [{ "name": "kept", "spec": spec }] },
         "prune": { "labels": { "team": "ops" } },

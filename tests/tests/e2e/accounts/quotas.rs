@@ -61,8 +61,11 @@ impl Acme {
     /// Writes `all.yaml`. Each monitor is a name, optionally followed by more keys.
     fn write_monitors(&self, monitors: &[&str]) {
         let url = self.target.url();
-        let line =
-            |it: &&str| format!("- {{name: {it}, http: {{url: '{url}'}}, labels: {{by: file}}}}\n");
+        let line = |it: &&str| {
+            // With one URL, replacing a monitor would be rejected as a rename.
+            let name = it.split(',').next().unwrap();
+            format!("- {{name: {it}, http: {{url: '{url}/{name}'}}, labels: {{by: file}}}}\n")
+        };
         let text: String = monitors.iter().map(line).collect();
         fs::write(
             self.up.folder().join("all.yaml"),

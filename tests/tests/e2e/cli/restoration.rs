@@ -171,7 +171,7 @@ pub(crate) fn start(file: &str) -> (Up, Cli) {
 
 const API: &str = "monitors: [{name: api, http: {url: 'https://api.test/', bearer: s3cret}, labels: {team: web}}]\n";
 const BACKUP: &str = "heartbeats: [{name: backup, every: 1d, labels: {team: web}}]\n";
-const NONE: &str = "heartbeats: [{name: other, every: 1d}]\n";
+const NONE: &str = "heartbeats: [{name: other, every: 2d}]\n";
 
 #[test]
 fn a_definition_that_may_be_another_object_is_new() {

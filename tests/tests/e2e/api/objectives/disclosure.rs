@@ -74,9 +74,11 @@ fn plans_deletions_and_label_edits_name_the_objectives_that_lose_a_member() {
     ok(&cli, "region add eu");
     ok(&cli, "objective add other --label service=shop --target 99");
     let definitions = |kind: &str, member: &str, selector: &str| {
+        // With the same settings, `b` would be rejected as a rename of `a`.
+        let n = if member.starts_with("name: a") { 1 } else { 2 };
         let settings = match kind {
-            "monitor" => format!("http: {{url: '{}'}}", target.url()),
-            _ => "every: 1h".to_owned(),
+            "monitor" => format!("http: {{url: '{}/{n}'}}", target.url()),
+            _ => format!("every: {n}h"),
         };
         let objective = format!("objectives: [{{name: api, labels: {{{selector}}}, target: 99}}]");
         let text = format!("{kind}s: [{{{member}, {settings}}}]\n{objective}");

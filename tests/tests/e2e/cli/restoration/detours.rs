@@ -23,6 +23,13 @@ pub(super) fn kind(name: &str) -> &'static str {
     }
 }
 
+/// The arguments of the commands that a rejection suggests for this purpose.
+pub(super) fn suggested<'a>(rejected: &'a Done, purpose: &str) -> Vec<&'a str> {
+    let prefix = format!("{purpose}, first run `vigilmon ");
+    let rests = rejected.err.split(&prefix).skip(1);
+    rests.filter_map(|it| it.split('`').next()).collect()
+}
+
 /// A file defines [`NAMES`]. The route `oncall` and the status page `acme` list them, and are not in it.
 pub(super) struct Site {
     pub(super) up: Up,
@@ -78,6 +85,11 @@ impl Site {
     #[track_caller]
     pub(super) fn apply(&self, names: &[&str]) -> Done {
         applied(&self.cli, &self.file(names).to_string(), PRUNE)
+    }
+
+    /// Like [`Self::apply`], for a file that may be rejected.
+    pub(super) fn try_apply(&self, names: &[&str]) -> Done {
+        apply(&self.cli, &self.file(names).to_string(), PRUNE)
     }
 
     /// The command that creates a replacement by hand.
@@ -137,6 +149,25 @@ impl Site {
         assert!(!again.err.contains("note:"), "{again:#?}");
         self.assert_pages(&NAMES);
     }
+}
+
+#[test]
+fn a_rename_in_the_file_is_rejected_until_the_objects_are_renamed() {
+    let site = Site::start();
+    let renamed = ["api-prod", "shop", "backup-db"];
+    let rejected = site.try_apply(&renamed);
+    assert_eq!(rejected.code, 1, "{rejected:#?}");
+    assert_eq!(site.state(), site.original);
+    for command in suggested(&rejected, "to rename it") {
+        site.ok(command);
+    }
+    assert_eq!(site.apply(&renamed).out, "no changes\n");
+    assert_eq!(site.matcher("oncall"), Some(json!(renamed)));
+
+    // A definition that restores an object is no rename.
+    site.apply(&["shop"]);
+    site.apply(&["api-prod"]);
+    assert_eq!(site.id("api-prod").unwrap(), site.original["ids"][0]);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use vigilmon_tests::command_line::words;
 
-use super::detours::{NAMES, Site, kind};
+use super::detours::{NAMES, Site, kind, suggested};
 use crate::cli::undo::generated::Generator;
 use crate::cli::undo::latest;
 
@@ -62,9 +62,15 @@ impl World {
         done.code == 0
     }
 
+    /// If the file looks like a rename, it first removes the object as advised.
     fn apply(&mut self, names: &[&str]) -> String {
-        let done = self.site.apply(names);
+        let done = self.site.try_apply(names);
         println!("$ apply {names:?}\n{}{}", done.out, done.err);
+        if let Some(removal) = suggested(&done, "to replace it").first() {
+            self.give_up(removal.rsplit(' ').next().unwrap(), removal);
+            return self.apply(names);
+        }
+        assert_eq!(done.code, 0, "{done:#?}");
         self.read_notes(&done.err);
         done.err
     }

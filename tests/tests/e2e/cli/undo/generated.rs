@@ -73,7 +73,7 @@ const COMMANDS: [&str; 33] = [
     "status-page edit p# --rename p#",
     "status-page remove p#",
     "monitors: []\nstatus_pages: [{name: p1, title: Staff, monitors: anchor, password: ''}]",
-    "heartbeats: [{name: anchor, every: %h}, {name: new%, every: 1h, depends_on: anchor}]",
+    "heartbeats: [{name: anchor, every: %h}, {name: new%, every: 90m, depends_on: anchor}]",
 ];
 
 pub(crate) struct Generator {

@@ -23,6 +23,8 @@ use crate::engine::command::Object;
 use crate::engine::configuration::{CompactConfiguration, DesiredConfiguration};
 use crate::engine::round_trip;
 
+mod renames;
+
 /// Most unknown parents for which a plan suggests a name. Each suggestion compares all names.
 const SUGGESTIONS_MAX: usize = 20;
 
@@ -97,6 +99,9 @@ impl Planner<'_> {
         self.monitors(desired, &known, &watched, &mut seen);
         self.heartbeats(desired, &known, &watched, &mut seen);
         self.slugs(&desired.heartbeats);
+        if desired.prune.is_some() {
+            self.reject_renames(desired);
+        }
         watched
     }
 

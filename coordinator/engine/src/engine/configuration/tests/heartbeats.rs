@@ -191,6 +191,54 @@ fn heartbeats_with_matching_labels_are_pruned_with_the_monitors() {
 }
 
 #[test]
+fn a_new_name_for_a_pruned_target_or_schedule_is_rejected() {
+    let file = |monitors: &[&str], heartbeats: &[&str]| {
+        let monitors = monitors.iter().map(|name| MonitorDraft {
+            labels: Some(labels("web")),
+            ..monitor(name)
+        });
+        let heartbeats = heartbeats.iter().map(|name| HeartbeatDraft {
+            labels: Some(labels("web")),
+            ..heartbeat(name)
+        });
+        Desired {
+            monitors: monitors.collect(),
+            prune: Some(labels("web")),
+            ..with_heartbeats(heartbeats.collect())
+        }
+    };
+    let current = after(&file(&["api", "kept"], &["db backup", "sync"]));
+    let mut renamed = file(&["kept", "api-prod"], &["dump"]);
+    let problems = planned(&current, &renamed).unwrap_err();
+    let reported = Vec::from_iter(problems.as_slice().iter().map(ToString::to_string));
+    assert_eq!(
+        reported,
+        [
+            "monitors[1].name: `api-prod` has the same target as `api`, which would be pruned with \
+             its history and routes; to rename it, first run `vigilmon monitor edit api --rename \
+             api-prod`; to replace it, first run `vigilmon monitor remove api`",
+            "heartbeats[0].name: `dump` has the same schedule as `db backup`, which would be pruned \
+             with its history and routes; to rename it, first run `vigilmon heartbeat edit \
+             'db backup' --rename dump`; to replace it, first run `vigilmon heartbeat remove \
+             'db backup'`",
+        ]
+    );
+
+    // A copy replaces nothing, and neither does a stored object.
+    let copies = file(&["api", "kept", "copy"], &["db backup", "sync", "dump"]);
+    assert!(planned(&current, &copies).is_ok());
+    let mut edited = file(&["kept"], &["sync"]);
+    edited.monitors[0].severity = Some("warning".to_owned());
+    edited.heartbeats[0].severity = Some("warning".to_owned());
+    assert!(planned(&current, &edited).is_ok());
+
+    renamed.monitors[1].invert = Some(true);
+    renamed.heartbeats[0].every = Some(Duration::from_secs(3600));
+    let plan = planned(&current, &renamed).unwrap();
+    assert_eq!((plan.gone.len(), plan.gone_heartbeats.len()), (1, 2));
+}
+
+#[test]
 fn a_new_heartbeat_needs_a_slug_that_is_unique_after_the_plan() {
     let old = HeartbeatDraft {
         labels: Some(labels("web")),
@@ -240,13 +288,17 @@ fn a_new_heartbeat_needs_a_slug_that_is_unique_after_the_plan() {
     );
 
     // A heartbeat that the same apply prunes frees its slug. Existing heartbeats keep theirs.
-    desired = with_heartbeats(vec![heartbeat("db.backup")]);
+    let hourly = HeartbeatDraft {
+        every: Some(Duration::from_secs(3600)),
+        ..heartbeat("db.backup")
+    };
+    desired = with_heartbeats(vec![hourly.clone()]);
     desired.prune = Some(labels("web"));
     let plan = planned(&current, &desired).unwrap();
     assert_eq!((plan.heartbeats.len(), plan.gone_heartbeats.len()), (1, 1));
     let mut both = current.with(&plan);
     both.heartbeats.extend(current.heartbeats);
-    let again = with_heartbeats(vec![heartbeat("db.backup"), old]);
+    let again = with_heartbeats(vec![hourly, old]);
     assert!(planned(&both, &again).unwrap().is_empty());
     let third = with_heartbeats(vec![heartbeat("DB backup")]);
     assert_eq!(fields(planned(&both, &third)), ["heartbeats[0].name"]);
