@@ -13,7 +13,7 @@ use crate::process::{Plan, Process};
 use crate::programs::Build;
 use crate::{background, ports, programs, wait};
 
-/// The default regions of `up`.
+/// The regions of the demo, which tests also get unless they specify others.
 pub const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -28,10 +28,11 @@ pub struct Options {
     environment: Vec<(String, String)>,
     within: Vec<OsString>,
     is_embedded: bool,
+    has_default_region: bool,
 }
 
 impl Options {
-    /// `vigilmon up`, as in the README.
+    /// `vigilmon up`, with [`REGIONS`] in a new data directory.
     #[must_use]
     pub fn new() -> Self {
         let owners = std::env::var("VIGILMON_TEST_OWNERS");
@@ -43,6 +44,7 @@ impl Options {
             environment: owners.into_iter().collect(),
             within: vec![],
             is_embedded: std::env::var("VIGILMON_TEST_STORE").as_deref() != Ok("postgres"),
+            has_default_region: false,
         }
     }
 
@@ -68,6 +70,15 @@ impl Options {
     pub fn embedded(self) -> Self {
         Self {
             is_embedded: true,
+            ..self
+        }
+    }
+
+    /// Runs the region that a reader of the manual gets, instead of [`REGIONS`].
+    #[must_use]
+    pub fn default_region(self) -> Self {
+        Self {
+            has_default_region: true,
             ..self
         }
     }
@@ -333,6 +344,15 @@ fn launch(
         .args(&options.arguments)
         .folder(directory)
         .within(&options.within);
+    if !is_standalone && !data(directory).join("agents.toml").exists() {
+        // The flag and the variable in `options` override this.
+        match (options.has_default_region, database) {
+            (false, _) => plan = plan.env("VIGILMON_REGIONS", REGIONS.join(",")),
+            // PostgreSQL has another default.
+            (true, Some(_)) => plan = plan.env("VIGILMON_REGIONS", "local"),
+            (true, None) => {}
+        }
+    }
     let http = format!("127.0.0.1:{http}");
     let grpc = format!("127.0.0.1:{grpc}");
     let data = data(directory).into_os_string();

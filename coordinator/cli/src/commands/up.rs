@@ -47,12 +47,12 @@ mod welcome;
 #[command(after_help = "Examples:\n  \
     vigilmon up\n  \
     vigilmon up --demo\n  \
-    vigilmon up --regions local --data /var/lib/vigilmon -f vigilmon.yaml")]
+    vigilmon up --data /var/lib/vigilmon -f vigilmon.yaml")]
 pub(crate) struct UpArgs {
     #[command(flatten)]
     flags: Flags,
-    /// Regions to run a local agent for (comma-separated) [default: those of the previous start, or
-    /// us-east,eu-west,ap-southeast]
+    /// Regions to run a local agent for (comma-separated) [default: those of the previous start;
+    /// initially local, or us-east,eu-west,ap-southeast with --demo or --store]
     #[arg(
         long,
         value_name = "A,B,C",
@@ -154,7 +154,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         }
     };
     if args.regions.is_empty() {
-        options.regions = regions::defaults(&options.data)?;
+        options.regions = regions::defaults(&options, args.demo)?;
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()

@@ -1,4 +1,4 @@
-//! Remote regions in addition to the three built-in regions of a plain `vigilmon up`.
+//! The built-in regions of `vigilmon up`, and remote regions in addition to them.
 
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::command_line::{ok, words};
@@ -82,6 +82,19 @@ fn a_token_for_a_built_in_region_causes_a_warning() {
         .shows("Avoid the built-in regions");
     let created = operator.post("/new/agent", &[("region", "eu-west")]);
     operator.follow(created).shows(WARNING);
+}
+
+#[test]
+fn a_new_directory_runs_one_region_and_an_existing_one_keeps_its_regions() {
+    let plain = Options::new().embedded().default_region();
+    let regions = |up: &Up| {
+        let rows = up.cli().rows(&["region", "list"]);
+        Vec::from_iter(rows.iter().map(|it| it["region"].clone()))
+    };
+    assert_eq!(regions(&Up::start(&plain)), ["local"]);
+    let mut existing = Up::start(&Options::new().embedded());
+    existing.start_again(&plain);
+    assert_eq!(regions(&existing), ["ap-southeast", "eu-west", "us-east"]);
 }
 
 #[test]

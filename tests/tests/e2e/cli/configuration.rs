@@ -63,7 +63,7 @@ fn assert_matches_schema(schema: &Path, document: &Path) {
 #[test]
 fn the_documented_examples_apply_idempotently() {
     // No agents, so that the hosts in the examples are never contacted.
-    let up = Up::start(&Options::coordinator().env("VIGILMON_REGIONS", &up::REGIONS.join(",")));
+    let up = Up::start(&Options::coordinator().env("VIGILMON_REGIONS", "local"));
     let cli = up.cli();
     let secrets = [
         ("HOOK_URL", "https://hooks.example.com/hunter2"),

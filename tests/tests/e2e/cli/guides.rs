@@ -41,7 +41,7 @@ fn follow_tutorial(name: &str, server: &str, start: fn(&Databases) -> Applicatio
     write_files(&reader, name);
     let mut databases = Databases::start();
     let application = start(&databases);
-    let fixture = Fixture::with_email();
+    let fixture = Fixture::with_email_and(|options, _| options.default_region());
     reader.link(&fixture.up.data(), "vigilmon-data");
     let port = ports::free();
     let receiver = start_receiver(&reader, server, port);

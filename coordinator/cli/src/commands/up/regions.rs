@@ -8,36 +8,44 @@ use anyhow::Context as _;
 use vigilmon_common::name::Region;
 use vigilmon_coordinator::app::{Actor, CommandError, Handle};
 use vigilmon_coordinator::context::{AGENTS_FILE, BUILT_IN_LABEL, LAST_REGIONS, write_private};
+use vigilmon_coordinator::options::Options;
 
 use crate::output;
 
-const DEFAULT_REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
+/// One host is one location.
+const LOCAL_REGION: &str = "local";
+/// The regions of the demo, and the default up to version 0.9.
+const SIMULATED_REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 
 /// The regions to run without `--regions`.
-pub(super) fn defaults(data: &Path) -> anyhow::Result<Vec<Region>> {
-    Ok(previous_regions(&read_agents_file(
-        &data.join(AGENTS_FILE),
-    )?))
+pub(super) fn defaults(options: &Options, is_demo: bool) -> anyhow::Result<Vec<Region>> {
+    let saved = read_agents_file(&options.data.join(AGENTS_FILE))?;
+    // A new standby has no file. With `local`, it would leave the regions of an older cluster
+    // unchecked after a failover.
+    Ok(previous_regions(&saved, is_demo || options.store.is_some()))
 }
 
+/// Only a missing file counts as empty, because the regions would otherwise change unnoticed.
 fn read_agents_file(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
-    match fs::read_to_string(path) {
-        Ok(text) => toml::from_str(&text).with_context(|| {
-            format!(
-                "{} is corrupt; remove it to generate new agent tokens",
-                path.display()
-            )
-        }),
-        Err(_) => Ok(BTreeMap::new()),
+    if !path.exists() {
+        return Ok(BTreeMap::new());
     }
+    let bytes = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    toml::from_str(&String::from_utf8_lossy(&bytes)).with_context(|| {
+        format!(
+            "{} is corrupt; remove it to generate new agent tokens, and specify `--regions` once",
+            path.display()
+        )
+    })
 }
 
-/// The regions of the previous start, or the default ones before the first.
-fn previous_regions(saved: &BTreeMap<String, String>) -> Vec<Region> {
-    let has_defaults = DEFAULT_REGIONS.iter().all(|id| saved.contains_key(*id));
+/// The regions of the previous start. Before the first, `simulates` selects the default.
+fn previous_regions(saved: &BTreeMap<String, String>, simulates: bool) -> Vec<Region> {
+    let has_simulated = SIMULATED_REGIONS.iter().all(|id| saved.contains_key(*id));
     let ids: Vec<&str> = match saved.get(LAST_REGIONS) {
         Some(ids) => ids.split(',').collect(),
-        None if saved.is_empty() || has_defaults => DEFAULT_REGIONS.into(),
+        None if saved.is_empty() && !simulates => vec![LOCAL_REGION],
+        None if saved.is_empty() || has_simulated => SIMULATED_REGIONS.into(),
         // Older versions saved only a token for each region that they ever ran.
         None => saved.keys().map(String::as_str).collect(),
     };
@@ -100,4 +108,33 @@ async fn retire(engine: &Handle, region: &Region, token: &str) -> Result<bool, C
         Err(error) => return Err(error),
     }
     Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_applies_only_without_saved_regions() {
+        let older = "ap-southeast = 'a'\neu-west = 'b'\nlab = 'c'\nus-east = 'd'";
+        for (file, simulates, expected) in [
+            ("", false, &["local"][..]),
+            ("", true, &SIMULATED_REGIONS[..]),
+            ("_regions = 'local'", true, &["local"][..]),
+            ("_regions = 'a,b'", false, &["a", "b"][..]),
+            (older, false, &SIMULATED_REGIONS[..]),
+        ] {
+            let regions = previous_regions(&toml::from_str(file).unwrap(), simulates);
+            let ids = Vec::from_iter(regions.iter().map(Region::as_str));
+            assert_eq!(ids, expected, "{file}");
+        }
+    }
+
+    #[test]
+    fn a_file_that_is_not_text_is_corrupt_instead_of_empty() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, b"\xff\xfe").unwrap();
+        let error = read_agents_file(file.path()).unwrap_err().to_string();
+        assert!(error.contains("specify `--regions` once"), "{error}");
+    }
 }

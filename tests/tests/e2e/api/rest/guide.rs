@@ -9,7 +9,7 @@ use vigilmon_tests::docs::{self, Reader};
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
-use vigilmon_tests::up::{Options, REGIONS, Up};
+use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
@@ -37,14 +37,12 @@ struct Example {
 fn the_examples_work_in_order_and_print_what_is_shown() {
     let (server, dns, mail) = (Target::start(), Dnsmasq::start(&[]), MailServer::start());
     let options = Options::new()
+        .default_region()
         .args(&["--api-rate", "0", "--smtp-url", &mail.url()])
         .args(&["--smtp-from", "vigilmon@example.com"]);
     let up = Up::start(&options);
     let rest = Rest::admin(&up);
-    wait::until_true("every region has an agent", WAIT_TIMEOUT, || {
-        let agents = rest.get("/agents").data(200);
-        agents.as_array().unwrap().len() == REGIONS.len()
-    });
+    wait_for_row(&rest, "/agents");
     let reader = Reader::new();
     reader.link(&up.data(), "vigilmon-data");
     reader.write("logo.svg", r#"<svg xmlns="http://www.w3.org/2000/svg"/>"#);
