@@ -2,6 +2,7 @@
 //! incidents for lost or quarantined regions and for monitors that cannot be evaluated.
 
 pub mod assignment;
+pub mod backup_failing;
 pub mod budget;
 pub mod built_in;
 pub mod capacity;

@@ -1,4 +1,5 @@
-//! System incidents for conditions that get worse over time: disk space, certificate expiry and crash loops.
+//! System incidents for conditions that get worse over time: disk space, certificate expiry, crash loops
+//! and failing backups.
 //!
 //! Each stage of a condition has its own incident, so acknowledging the early warning does not
 //! suppress the urgent one.
@@ -21,6 +22,18 @@ pub struct Stage {
     pub about: String,
     /// Whether the incident should be open.
     pub level: Level,
+}
+
+impl Stage {
+    /// Records in `reported` whether the stage is reached, and returns whether that is a change.
+    pub fn update(&self, reported: &mut Option<bool>) -> bool {
+        let is_reached = match self.level {
+            Level::Low(_) => true,
+            Level::Marginal => return false,
+            Level::Sufficient => false,
+        };
+        reported.replace(is_reached) != Some(is_reached)
+    }
 }
 
 /// The early and the urgent stage of the free disk space.
@@ -74,14 +87,8 @@ impl Reported {
             early.level = Level::Marginal;
         }
         let stages = [early, urgent].into_iter().zip(&mut self.0);
-        let changed = stages.filter_map(|(stage, reported)| {
-            let is_reached = match stage.level {
-                Level::Low(_) => true,
-                Level::Marginal => return None,
-                Level::Sufficient => false,
-            };
-            (reported.replace(is_reached) != Some(is_reached)).then_some(stage)
-        });
+        let changed =
+            stages.filter_map(|(stage, reported)| stage.update(reported).then_some(stage));
         changed.collect()
     }
 }

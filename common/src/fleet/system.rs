@@ -69,7 +69,10 @@ pub fn open(incidents: &mut IncidentLog, cause: Cause, epoch: Epoch, now: Time) 
     // Checks and other alerts continue despite these, so they wake nobody.
     let severity = match matches!(
         cause.code,
-        ReasonCode::ClockOff | ReasonCode::CertificateExpiring | ReasonCode::NeverPinged
+        ReasonCode::ClockOff
+            | ReasonCode::CertificateExpiring
+            | ReasonCode::NeverPinged
+            | ReasonCode::BackupFailing
     ) {
         true => Severity::Warning,
         false => Severity::Critical,

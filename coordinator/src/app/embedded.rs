@@ -20,7 +20,6 @@ use vigilmon_store::key_trial::KeyTrial;
 use vigilmon_store::keys::Keys;
 use vigilmon_store::{DataDir, Loaded, OpenError, Seal, StoreError, Stores};
 
-use super::daily_backup;
 use super::disk::{self, OutageMarker};
 use super::listeners::Listeners;
 use super::outage_alert::{OutageAlert, Recipients};
@@ -77,9 +76,6 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
     };
     term.serve(engine.clone(), &keys, Arc::new(standalone))
         .await?;
-    if let Some(backups) = process.backups.get().cloned() {
-        term.spawn("daily backup", daily_backup::run(backups, engine.clone()));
-    }
     term.spawn(
         "disk space",
         disk::watch(directory.to_owned(), min, engine.clone()),

@@ -227,6 +227,8 @@ impl Term {
         }
         let report = super::run_marker::report_crash_loop(Arc::clone(process), engine.clone());
         self.spawn("crash loop", report);
+        let back_up = super::daily_backup::run(process.backups.get().cloned(), engine.clone());
+        self.spawn("daily backup", back_up);
         self.spawn("memory release", super::memory::release_periodically());
         let ca = keys.authority.pem().to_owned();
         process.leading.send_replace(Some(LeaderState {

@@ -341,6 +341,8 @@ reason_codes! {
     AlertFiring = "alert_firing";
     /// Incoming alerts were rejected or have no recipient. Never the reason of an outcome.
     AlertsUnreported = "alerts_unreported";
+    /// Automatic backups fail, and none is recent. Never the reason of an outcome.
+    BackupFailing = "backup_failing";
 }
 
 impl fmt::Display for ReasonCode {

@@ -15,6 +15,12 @@ const URGENT_BYTES_MAX: u64 = 500 * MEGABYTE;
 const MAX_PERCENT: u8 = 50;
 /// The incident is resolved at this percentage of the threshold, so that it does not flap.
 const RECOVERY_PERCENT: u128 = 120;
+/// The share of the file system for daily backups. It leaves room for those before upgrades within a tenth.
+const DAILY_BACKUPS_PERCENT: u128 = 7;
+/// With a single file, a mistake would replace the only backup from before it.
+const DAILY_BACKUPS_MIN: usize = 2;
+/// One for each day of the week.
+pub const DAILY_BACKUPS_MAX: usize = 7;
 
 /// The free space below which an incident opens. Zero disables the check.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -76,36 +82,35 @@ pub enum Level {
     Sufficient,
 }
 
-/// The limit that stops an automatic backup.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum BackupLimit {
-    /// The file would exceed 1% of the file system. Nine files then stay below a tenth.
-    Size,
-    /// The remaining space would not be [`Level::Sufficient`].
-    FreeSpace,
+/// How many daily backups of `size` bytes to keep on a file system of `total` bytes. It ignores the
+/// sizes of earlier files, so that a small backup after a loss of data does not displace them sooner.
+#[must_use]
+pub fn daily_backups_kept(size: u64, total: u64) -> usize {
+    let share = u128::from(total) * DAILY_BACKUPS_PERCENT / 100;
+    let fits = |count: &usize| total == 0 || *count as u128 * u128::from(size) <= share;
+    let most = (DAILY_BACKUPS_MIN..=DAILY_BACKUPS_MAX).rfind(fits);
+    most.unwrap_or(DAILY_BACKUPS_MIN)
 }
 
 impl MinFree {
-    /// The limit that a backup of `written` bytes would exceed by growing by `piece` bytes. The
+    /// Whether a backup of `written` bytes may grow by `piece` bytes. The remaining space must be
+    /// [`Level::Sufficient`], and at least the backup's size, because the threshold can be tiny. The
     /// default threshold applies if the check for low space is disabled.
     #[must_use]
-    pub fn backup_limit(
+    pub fn allows_backup(
         self,
         bytes: Capacity,
         inodes: Capacity,
         written: u64,
         piece: u64,
-    ) -> Option<BackupLimit> {
-        if bytes.total > 0 && written + piece > bytes.total / 100 {
-            return Some(BackupLimit::Size);
-        }
+    ) -> bool {
         let min = match self {
             Self::Percent(0) | Self::Bytes(0) => Self::default_for(bytes.total),
             Self::Percent(_) | Self::Bytes(_) => self,
         };
         let free = bytes.free.saturating_sub(piece);
-        let level = min.evaluate(Capacity { free, ..bytes }, inodes);
-        (level != Level::Sufficient).then_some(BackupLimit::FreeSpace)
+        (bytes.total == 0 || free >= written + piece)
+            && min.evaluate(Capacity { free, ..bytes }, inodes) == Level::Sufficient
     }
 
     /// The default threshold for a file system of `total` bytes.
@@ -171,26 +176,36 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_backup_stays_below_one_percent_and_leaves_sufficient_space() {
-        use BackupLimit::{FreeSpace, Size};
-        for (min, free, written, expected) in [
-            ("10%", 1250, 50, None),
-            ("10%", 1249, 50, Some(FreeSpace)),
-            ("0%", 1249, 50, Some(FreeSpace)),
-            ("1%", 1249, 50, None),
-            ("10%", 9000, 51, Some(Size)),
+    fn a_backup_leaves_sufficient_space_and_at_least_its_own_size() {
+        for (min, free, total, written, expected) in [
+            ("10%", 1250, 10_000, 50, true),
+            ("10%", 1249, 10_000, 50, false),
+            ("0%", 1249, 10_000, 50, false),
+            ("1%", 1249, 10_000, 50, true),
+            ("1%", 3100, 10_000, 3000, true),
+            ("1%", 3099, 10_000, 3000, false),
+            ("10%", 0, 0, 3000, true),
         ] {
-            let (bytes, inodes) = (
-                Capacity {
-                    free,
-                    total: 10_000,
-                },
-                Capacity { free: 0, total: 0 },
-            );
-            let limit = MinFree::from_str(min)
-                .unwrap()
-                .backup_limit(bytes, inodes, written, 50);
-            assert_eq!(limit, expected, "{min} {free} {written}");
+            let threshold = MinFree::from_str(min).unwrap();
+            let allowed =
+                threshold.allows_backup(Capacity { free, total }, UNREPORTED, written, 50);
+            assert_eq!(allowed, expected, "{min} {free} {written}");
+        }
+    }
+
+    #[test]
+    fn two_to_seven_daily_backups_are_kept_within_seven_percent() {
+        for (size, total, expected) in [
+            (0, 10_000, 7),
+            (100, 10_000, 7),
+            (101, 10_000, 6),
+            (233, 10_000, 3),
+            (234, 10_000, 2),
+            (4000, 10_000, 2),
+            (4000, 0, 7),
+            (4000, u64::MAX, 7),
+        ] {
+            assert_eq!(daily_backups_kept(size, total), expected, "{size} {total}");
         }
     }
 

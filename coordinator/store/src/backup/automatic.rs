@@ -1,15 +1,16 @@
-//! Automatic backups of the embedded stores: one for each day of the week, and one from before each
-//! of the last two upgrades of the data format.
+//! Automatic backups of the embedded stores: one for each of the last two to seven days, and one from
+//! before each of the last two upgrades of the data format.
 //!
-//! Nobody has enabled them, so they must do no harm. A failure notifies no channel, and changes no
-//! earlier daily file. The files omit the largest tables, which uptime does not use.
+//! Nobody has enabled them, so they must do no harm. A failure changes no earlier daily file.
+//! The files omit the largest tables, which uptime does not use.
 
+use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use std::{fmt, fs, io};
 
-use vigilmon_common::storage::disk::MinFree;
+use vigilmon_common::storage::disk::{DAILY_BACKUPS_MAX, MinFree, daily_backups_kept};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 
@@ -31,7 +32,7 @@ pub const KEYS_PREFIX: &str = "keys-";
 /// Earlier formats have no history in their backups, and are not recorded in the data directory.
 pub(crate) const OLDEST_FORMAT: u32 = 14;
 /// Indexed by the day since the Unix epoch, which was a Thursday.
-const DAILY: [&str; 7] = [
+const DAILY: [&str; DAILY_BACKUPS_MAX] = [
     "thursday.backup",
     "friday.backup",
     "saturday.backup",
@@ -170,6 +171,10 @@ impl AutoBackups {
             let export = Export::of_running(stores.clone(), now, pings_until).await?;
             let file = partial.complete(export, name, Duration::MAX).await?;
             tracing::info!(file = %file.display(), "daily backup written");
+            let backups = Arc::clone(self);
+            if let Err(failure) = blocking(move || backups.delete_surplus(&file)).await {
+                tracing::warn!(error = failure.cause, "cannot delete older daily backups");
+            }
             Ok(())
         };
         self.record(write.await);
@@ -215,15 +220,11 @@ impl AutoBackups {
     /// Reads the header of each file, and therefore blocks.
     #[must_use]
     pub fn status(&self) -> Status {
-        let paths = DAILY.iter().chain(&[UPGRADE]);
-        let dated = paths
-            .map(|name| self.directory.join(name))
-            .filter_map(|path| Some((Time::from_millis(Reader::peek(&path)?.made_ms), path)));
         Status {
             directory: self.directory.clone(),
-            newest: dated.max(),
+            newest: self.dated().max(),
             has_key: self.directory.join(secret::FILE).exists(),
-            failure: self.last_attempt().failure.clone(),
+            failure: self.failure(),
             upgrade_failure: self.upgrade_failure.get().cloned(),
         }
     }
@@ -232,6 +233,40 @@ impl AutoBackups {
     #[must_use]
     pub fn is_failing(&self) -> bool {
         self.last_attempt().failure.is_some()
+    }
+
+    /// Why the latest daily backup has failed. It reads no file.
+    #[must_use]
+    pub fn failure(&self) -> Option<Failure> {
+        self.last_attempt().failure.clone()
+    }
+
+    /// The times of the backups. Reads the header of each file, and therefore blocks.
+    #[must_use]
+    pub fn dates(&self) -> Vec<Time> {
+        self.dated().map(|(at, _)| at).collect()
+    }
+
+    fn dated(&self) -> impl Iterator<Item = (Time, PathBuf)> {
+        let names = DAILY.into_iter().chain([UPGRADE]);
+        let paths = names.map(|name| self.directory.join(name));
+        paths.filter_map(|path| Some((made_at(&path)?, path)))
+    }
+
+    /// Deletes the oldest daily files that do not fit on the disk. `written` always stays: after a
+    /// wrong clock it can look oldest, and would then be written again every minute.
+    fn delete_surplus(&self, written: &Path) -> Result<(), Failure> {
+        let total = (self.measure)(&self.directory)?.bytes.total;
+        let kept = daily_backups_kept(written.metadata()?.len(), total);
+        let mut others = Vec::from(DAILY.map(|name| self.directory.join(name)));
+        others.retain(|path| path != written && path.exists());
+        others.sort_by_cached_key(|path| Reverse(made_at(path)));
+        for path in others.iter().skip(kept - 1) {
+            if let Err(error) = fs::remove_file(path) {
+                tracing::warn!(file = %path.display(), %error, "cannot delete an older daily backup");
+            }
+        }
+        Ok(())
     }
 
     fn record(&self, result: Result<(), Failure>) {
@@ -246,6 +281,10 @@ impl AutoBackups {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn made_at(path: &Path) -> Option<Time> {
+    Reader::peek(path).map(|head| Time::from_millis(head.made_ms))
 }
 
 fn is_intact_backup_of(path: &Path, day: i64) -> bool {

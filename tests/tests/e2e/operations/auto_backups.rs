@@ -55,6 +55,10 @@ fn gauge(address: &str) -> Option<u8> {
     )
 }
 
+fn open_incidents(up: &Up) -> usize {
+    up.cli().rows(&["incident", "list", "--open"]).len()
+}
+
 fn wait_for_finding(up: &Up, text: &str) -> Value {
     wait::until_true_slow(text, BACKUP_TIMEOUT, || {
         finding(up)["text"].as_str().unwrap().contains(text)
@@ -114,7 +118,47 @@ fn a_copy_of_the_daily_backups_restores_an_installation_after_a_new_one_was_copi
 }
 
 #[test]
-fn a_daily_backup_is_skipped_or_fails_visibly_without_an_incident() {
+fn failing_backups_are_notified_once_across_a_restart_until_they_are_disabled() {
+    let receiver = Receiver::start();
+    let options = || options().args(&["--regions", "local"]);
+    let mut up = Up::start(&options());
+    fs::write(up.data().join("auto-backups"), "").unwrap();
+    let hook = receiver.url(HOOK);
+    ok(
+        &up.cli(),
+        &format!("channel add {HOOK} --webhook {hook} --secret {SECRET}"),
+    );
+    ok(&up.cli(), "heartbeat add job --every 1h");
+    let opened = receiver.wait_for(HOOK, "the warning", BACKUP_TIMEOUT, |it| {
+        it.kind() == "system.opened"
+    });
+    let data = &opened.body["data"];
+    assert_eq!(data["reason"]["code"], "backup_failing");
+    assert_eq!(data["incident"]["severity"], "warning");
+    let summary = data["system"]["summary"].as_str().unwrap();
+    for part in ["cannot create", "permissions", "after a restart"] {
+        assert!(summary.contains(part), "{summary}");
+    }
+
+    up.stop();
+    up.start_again(&options());
+    wait_for_finding(&up, "the last backup failed");
+    assert_eq!(open_incidents(&up), 1);
+
+    up.stop();
+    up.start_again(&options().args(&["--auto-backups", "false"]));
+    receiver.wait_for(HOOK, "the resolution", WAIT_TIMEOUT, |it| {
+        it.kind() == "system.resolved"
+    });
+    assert_eq!(open_incidents(&up), 0);
+    let mut all = receiver.messages(HOOK);
+    all.retain(|it| it.body["data"]["reason"]["code"] == "backup_failing");
+    let kinds = Vec::from_iter(all.iter().map(|it| it.kind().to_owned()));
+    assert_eq!(kinds, ["system.opened", "system.resolved"]);
+}
+
+#[test]
+fn a_daily_backup_is_skipped_or_fails_visibly_until_it_succeeds() {
     let start = |flags: &[&str], has_heartbeat: bool| {
         let metrics = format!("127.0.0.1:{}", ports::free());
         let options = options()
@@ -142,7 +186,9 @@ fn a_daily_backup_is_skipped_or_fails_visibly_without_an_incident() {
         "warn"
     );
     assert!(failing.process().log().contains("daily backup failed"));
-    assert!(failing.cli().rows(&["incident", "list"]).is_empty());
+    wait::until_true("the incident opens", WAIT_TIMEOUT, || {
+        open_incidents(&failing) == 1
+    });
     wait::until_true("the gauge is set", WAIT_TIMEOUT, || {
         gauge(&metrics) == Some(1)
     });
@@ -162,6 +208,9 @@ fn a_daily_backup_is_skipped_or_fails_visibly_without_an_incident() {
     fs::rename(moved, key).unwrap();
     failing.start_again(&options);
     wait_for_finding(&failing, "to another host");
+    wait::until_true("the incident is resolved", WAIT_TIMEOUT, || {
+        open_incidents(&failing) == 0
+    });
     assert_eq!(gauge(&metrics), Some(0));
     assert!(!is_shown(Visitor::operator(&failing)));
 }

@@ -144,7 +144,7 @@ pub(super) fn backups(status: Option<automatic::Status>, now: Time) -> Finding {
             failure.cause
         );
         let remedy = "to be able to downgrade, copy a backup from before the upgrade out of \
-            auto-backups within a week; this warning lasts until the next restart";
+            auto-backups today; this warning lasts until the next restart";
         return finding("backups", FindingLevel::Warn, text, remedy);
     }
     let keys = if status.has_key { "" } else { " and the keys" };

@@ -167,7 +167,9 @@ pub(super) fn incidents(
                 let remedy = format!("run `vigilmon incident show {id}`");
                 let text = facts.summary.clone();
                 let level = match incident.reason.code {
-                    ReasonCode::CertificateExpiring => FindingLevel::Warn,
+                    ReasonCode::CertificateExpiring | ReasonCode::BackupFailing => {
+                        FindingLevel::Warn
+                    }
                     _ => FindingLevel::Fail,
                 };
                 Some(finding("incidents", level, text, &remedy))

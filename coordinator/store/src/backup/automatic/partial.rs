@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use vigilmon_common::storage::disk::BackupLimit;
 use vigilmon_runtime::files;
 use zeroize::Zeroizing;
 
@@ -139,17 +138,11 @@ impl AutoBackups {
     fn append(&self, mut file: &File, piece: &[u8]) -> Result<(), Failure> {
         let DiskSpace { bytes, inodes } = (self.measure)(&self.directory)?;
         let (written, more) = (file.metadata()?.len(), piece.len() as u64);
-        match self.min_free.backup_limit(bytes, inodes, written, more) {
-            None => Ok(file.write_all(piece)?),
-            Some(BackupLimit::Size) => Err(Failure::new(
-                "the backup would exceed 1% of the disk",
-                SMALLER_BACKUPS,
-            )),
-            Some(BackupLimit::FreeSpace) => Err(Failure::new(
-                "the disk has too little free space",
-                "free up space, or lower --min-free-space",
-            )),
+        if !self.min_free.allows_backup(bytes, inodes, written, more) {
+            let remedy = format!("free up space, lower --min-free-space, {SMALLER_BACKUPS}");
+            return Err(Failure::new("the disk has too little free space", remedy));
         }
+        Ok(file.write_all(piece)?)
     }
 
     /// Copies the keys that have changed, unless the operator keeps them apart from the data: in

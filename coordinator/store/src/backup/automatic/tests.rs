@@ -109,10 +109,62 @@ impl Fixture {
     }
 }
 
-fn small_disk(directory: &Path) -> io::Result<DiskSpace> {
+fn small_disk<const FREE: u64>(directory: &Path) -> io::Result<DiskSpace> {
     let mut space = DiskSpace::measure(directory)?;
-    (space.bytes.free, space.bytes.total) = (10_000, 10_000);
+    (space.bytes.free, space.bytes.total) = (FREE, 5000);
     Ok(space)
+}
+
+#[tokio::test]
+async fn a_small_disk_keeps_the_file_just_written_and_the_newest_other_daily_file() {
+    let fixture = Fixture::start().await;
+    let backups = fixture.restart(LITTLE).await;
+    backups
+        .write_before_upgrade(&fixture.stores, FORMAT - 1, true)
+        .await;
+    for _ in 0..7 {
+        assert_eq!(fixture.daily(&backups, DAY).await, None);
+    }
+    fs::copy(
+        fixture.path("monday.backup"),
+        fixture.path("monday.backup~"),
+    )
+    .unwrap();
+    fs::write(fixture.path("friday.backup"), "unreadable").unwrap();
+    // It cannot be deleted as a file.
+    fs::remove_file(fixture.path("wednesday.backup")).unwrap();
+    fs::create_dir(fixture.path("wednesday.backup")).unwrap();
+
+    // After the clock is set back, the new file is the oldest.
+    *fixture.clock.elapsed.lock().unwrap() = Duration::ZERO;
+    let mut backups = fixture.restart(LITTLE).await;
+    Arc::get_mut(&mut backups).unwrap().measure = small_disk::<5000>;
+    assert_eq!(fixture.daily(&backups, Duration::ZERO).await, None);
+    assert_eq!(fixture.made_at("monday.backup"), fixture.clock.now());
+    assert_eq!(
+        Vec::from_iter(fixture.files().into_keys()),
+        [
+            UPGRADE,
+            "ca.key",
+            "ca.pem",
+            "monday.backup",
+            "monday.backup~",
+            "secret.key",
+            "sunday.backup"
+        ]
+    );
+}
+
+#[tokio::test]
+async fn a_large_backup_is_written_before_an_upgrade() {
+    let fixture = Fixture::start().await;
+    let mut backups = fixture.restart(LITTLE).await;
+    Arc::get_mut(&mut backups).unwrap().measure = small_disk::<5000>;
+    backups
+        .write_before_upgrade(&fixture.stores, FORMAT - 1, true)
+        .await;
+    assert_eq!(backups.status().upgrade_failure.map(|it| it.cause), None);
+    assert_eq!(fixture.made_at(UPGRADE), fixture.clock.now());
 }
 
 #[tokio::test]
@@ -214,36 +266,36 @@ async fn a_failed_backup_changes_no_file_and_is_retried_on_the_next_day() {
         .await;
     let key = fixture.data.path().join(secret::FILE);
     let (original, other) = (fs::read(&key).unwrap(), secret::new_key_file());
-    for cause in [
-        "free space",
-        "1% of the disk",
-        "previous attempt",
-        "is missing",
-        "not the key in use",
-        "differs",
+    for (fault, cause) in [
+        ("high threshold", "free space"),
+        ("full disk", "free space"),
+        ("killed", "previous attempt"),
+        ("no key", "is missing"),
+        ("other key", "not the key in use"),
+        ("other copy", "differs"),
     ] {
         *fixture.clock.elapsed.lock().unwrap() += DAY * 7;
         let (mut before, mut min_free) = (fixture.files(), LITTLE);
-        match cause {
-            "free space" => min_free = MinFree::Bytes(u64::MAX),
-            "1% of the disk" => {}
-            "previous attempt" => fs::write(fixture.path(DAILY_PARTIAL), "x").unwrap(),
-            "is missing" => fs::remove_file(&key).unwrap(),
-            "not the key in use" => fs::write(&key, &*other).unwrap(),
+        match fault {
+            "high threshold" => min_free = MinFree::Bytes(u64::MAX),
+            "full disk" => {}
+            "killed" => fs::write(fixture.path(DAILY_PARTIAL), "x").unwrap(),
+            "no key" => fs::remove_file(&key).unwrap(),
+            "other key" => fs::write(&key, &*other).unwrap(),
             _ => {
                 fs::write(fixture.path(secret::FILE), &*other).unwrap();
                 before = fixture.files();
             }
         }
         let mut backups = fixture.restart(min_free).await;
-        let is_disk_small = cause == "1% of the disk";
+        let is_disk_small = fault == "full disk";
         if is_disk_small {
-            Arc::get_mut(&mut backups).unwrap().measure = small_disk;
+            Arc::get_mut(&mut backups).unwrap().measure = small_disk::<100>;
         }
         let failure = fixture.daily(&backups, Duration::ZERO).await.unwrap();
         assert!(failure.contains(cause), "{failure}");
-        assert!(fixture.files() == before, "{cause}");
-        assert_eq!(key.exists(), cause != "is missing");
+        assert!(fixture.files() == before, "{fault}");
+        assert_eq!(key.exists(), fault != "no key");
 
         for path in [&key, &fixture.path(secret::FILE)] {
             fs::write(path, &original).unwrap();
