@@ -18,6 +18,7 @@ mod email;
 mod error;
 mod links;
 mod members;
+mod offboarding;
 mod sessions;
 #[cfg(test)]
 mod tests;

@@ -63,7 +63,9 @@ pub use directory::{
 };
 pub use dispatch::{SESSION_QUEUE, ToAgent};
 pub use events::{WatchError, Watcher};
-pub use fleet::{CREATED_BY_SLUG_MAX, NewApiToken, NewInvitation, OVERLAP_MAX, RegionSettings};
+pub use fleet::{
+    CREATED_BY_SLUG_MAX, NewApiToken, NewInvitation, OVERLAP_MAX, RegionSettings, UserAccess,
+};
 pub use handle::{
     AlertingFault, BlockedChannel, CheckRow, CheckTarget, HandedOver, Handle, IncidentPlace,
     Measured, MonitorHistory, ProjectSummary, SimulationPermit, UptimeLately, Watched,

@@ -1,7 +1,8 @@
-//! Finds the access that remains after a user is removed or demoted: the valid tokens and pending
-//! invitations that the user created, directly or with one of those tokens.
+//! Finds the access that would outlast a user's removal or demotion: the tokens that have their address
+//! as the label, and the tokens and invitations that they created, directly or with one of those tokens.
 //!
-//! Nothing is revoked, because pipelines and agents use such tokens.
+//! Of the created tokens, only admin tokens are revoked. One admin has often created those of all
+//! pipelines, agents and colleagues, and these cannot export secrets or grant access.
 
 use std::time::Duration;
 
@@ -9,7 +10,8 @@ use vigilmon_common::account::{Email, Member, MemberRole};
 use vigilmon_common::id::TokenId;
 use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_common::time::Time;
-use vigilmon_store::{AgentTokenRecord, ApiTokenRecord, AuditEntry, PendingId};
+use vigilmon_engine::engine::UserAccess;
+use vigilmon_store::{AgentTokenRecord, ApiTokenRecord, AuditEntry, PendingId, Role};
 
 use super::{Admin, Result, Viewer};
 
@@ -28,43 +30,105 @@ pub(super) enum Loss {
     Account,
 }
 
-/// A warning for each token and invitation. Call this first, because callers can remove themselves.
-pub(super) async fn warnings(ctx: &Admin, email: &Email, loss: Loss) -> Vec<String> {
-    let projects = affected_projects(ctx, email, loss);
-    let tokens = projects.iter().flat_map(|it| it.directory().api_tokens());
-    let creator = Creator::new(email, tokens.collect());
-    let valid = creator.tokens.iter().filter(|it| it.is_good(ctx.now()));
-    let mut warnings: Vec<_> = valid.map(|token| token_warning(token, email)).collect();
-    for ctx in &projects {
-        let project = ctx.project();
-        // An unreadable audit log must not prevent a removal.
-        match agent_tokens(ctx, &creator).await {
-            Ok(tokens) => warnings.extend(
-                tokens
-                    .iter()
-                    .map(|it| agent_token_warning(it, email, project)),
-            ),
-            Err(error) => warnings.push(format!(
-                "cannot list the agent tokens of {email}: {error}; review `vigilmon --project \
-                 {project} agent token list`"
-            )),
+/// The valid access that originates from a user.
+#[derive(Default)]
+pub(super) struct CreatedAccess {
+    tokens: Vec<(ApiTokenRecord, Origin)>,
+    /// The IDs of the `tokens` that end with the user's role.
+    revocable: Vec<TokenId>,
+    /// Each with the name of its project.
+    invitations: Vec<(String, Member, Origin)>,
+    /// About agent tokens and failed searches.
+    other_warnings: Vec<String>,
+}
+
+impl CreatedAccess {
+    /// Call this before the change, because callers can remove themselves.
+    pub(super) async fn find(ctx: &Admin, email: &Email, loss: Loss) -> Self {
+        let projects = affected_projects(ctx, email, loss);
+        let others = projects.iter().filter(|it| it.project() != DEFAULT_PROJECT);
+        let mut all = ctx.default_project_tokens();
+        all.extend(others.flat_map(|it| it.directory().api_tokens()));
+        let creator = Creator::new(email, all);
+        let (mut sent, mut other_warnings) = (Vec::new(), Vec::new());
+        for ctx in &projects {
+            let project = ctx.project();
+            // An unreadable audit log must not prevent a removal.
+            match agent_tokens(ctx, &creator).await {
+                Ok(tokens) => {
+                    other_warnings.extend(tokens.iter().map(|(it, origin)| {
+                        agent_token_warning(it, &origin.subject(email), project)
+                    }))
+                }
+                Err(error) => other_warnings.push(format!(
+                    "cannot list the agent tokens of {email}: {error}; review `vigilmon --project \
+                     {project} agent token list`"
+                )),
+            }
+            match invitations(ctx, &creator).await {
+                Ok(invited) => sent.extend(
+                    invited
+                        .into_iter()
+                        .map(|(it, origin)| (project.to_owned(), it, origin)),
+                ),
+                Err(error) => other_warnings.push(format!(
+                    "cannot list the invitations of {email}: {error}; review `vigilmon --project \
+                     {project} member list`"
+                )),
+            }
         }
-        match invitations(ctx, &creator).await {
-            Ok(invited) => warnings.extend(invited.iter().map(|it| {
-                format!(
-                    "{email} invited {invited} to `{project}` as {role}, and the link is still \
-                     valid; cancel it with `vigilmon --project {project} member remove {invited}`",
-                    invited = it.email,
-                    role = it.role,
-                )
-            })),
-            Err(error) => warnings.push(format!(
-                "cannot list the invitations of {email}: {error}; review `vigilmon --project \
-                 {project} member list`"
-            )),
+        let is_affected = |name: &str| projects.iter().any(|it| it.project() == name);
+        let mut tokens = creator.tokens;
+        tokens.retain(|(it, origin)| {
+            *origin != Origin::Other && it.is_good(ctx.now()) && is_affected(&it.project)
+        });
+        let own = ctx.token().map(|it| it.id);
+        let revocable = tokens.iter().filter(|(it, origin)| {
+            *origin == Origin::User
+                && Some(it.id) != own
+                && (it.role == Role::Admin || is_personal(it, email))
+        });
+        let revocable = revocable.map(|it| it.0.id).collect();
+        Self {
+            tokens,
+            revocable,
+            invitations: sent,
+            other_warnings,
         }
     }
-    warnings
+
+    /// What the engine revokes in the projects where the user loses the role for it.
+    pub(super) fn revocable(&self) -> UserAccess {
+        let sent = self.invitations.iter().filter(|it| it.2 == Origin::User);
+        UserAccess {
+            tokens: self.revocable.clone(),
+            invitations: sent.map(|it| it.1.clone()).collect(),
+        }
+    }
+
+    /// A warning for each token and invitation, whether it was revoked or remains.
+    pub(super) fn warnings(self, email: &Email, revoked: &UserAccess) -> Vec<String> {
+        let mut warnings = Vec::from_iter(self.tokens.iter().map(|(it, origin)| {
+            token_warning(it, email, *origin, revoked.tokens.contains(&it.id))
+        }));
+        for (project, member, origin) in &self.invitations {
+            let (invited, role) = (&member.email, member.role);
+            if revoked.invitations.contains(member) {
+                warnings.push(format!(
+                    "canceled the invitation of {invited} to `{project}` as {role}, which {email} \
+                     sent; invite the address again if necessary"
+                ));
+            } else if invited != email {
+                let sender = origin.subject(email);
+                warnings.push(format!(
+                    "{sender} invited {invited} to `{project}` as {role}, and the link is still \
+                     valid; cancel it with `vigilmon --project {project} member remove {invited}`"
+                ));
+            }
+        }
+        warnings.extend(self.other_warnings);
+        warnings
+    }
 }
 
 fn affected_projects(ctx: &Admin, email: &Email, loss: Loss) -> Vec<Admin> {
@@ -83,10 +147,10 @@ fn affected_projects(ctx: &Admin, email: &Email, loss: Loss) -> Vec<Admin> {
 }
 
 /// Only the audit log records who sent an invitation.
-async fn invitations(ctx: &Admin, creator: &Creator<'_>) -> Result<Vec<Member>> {
+async fn invitations(ctx: &Admin, creator: &Creator<'_>) -> Result<Vec<(Member, Origin)>> {
     let mut found = Vec::new();
     for member in ctx.members_after("", usize::MAX) {
-        if member.is_active() || member.email == *creator.email {
+        if member.is_active() {
             continue;
         }
         let after = member.created_at + Duration::from_millis(1);
@@ -94,22 +158,27 @@ async fn invitations(ctx: &Admin, creator: &Creator<'_>) -> Result<Vec<Member>> 
         let entry = entries
             .iter()
             .find(|it| it.action == "member.invite" && it.name == member.email.as_str());
-        if entry.is_some_and(|it| creator.acted_as(&it.actor, ctx.project(), it.at)) {
-            found.push(member);
+        let origin = entry.map(|it| creator.origin(&it.actor, ctx.project(), it.at));
+        if let Some(origin @ (Origin::User | Origin::Ambiguous)) = origin {
+            found.push((member, origin));
         }
     }
     Ok(found)
 }
 
 /// Only the audit log records who created an agent token.
-async fn agent_tokens(ctx: &Admin, creator: &Creator<'_>) -> Result<Vec<AgentTokenRecord>> {
+async fn agent_tokens(
+    ctx: &Admin,
+    creator: &Creator<'_>,
+) -> Result<Vec<(AgentTokenRecord, Origin)>> {
     let mut valid = ctx.directory().agent_tokens();
     valid.retain(|it| it.is_good(ctx.now()));
     let mut found = Vec::new();
     for token in valid {
         let entry = creation_entry(ctx, &token).await?;
-        if entry.is_some_and(|it| creator.acted_as(&it.actor, ctx.project(), it.at)) {
-            found.push(token);
+        let origin = entry.map(|it| creator.origin(&it.actor, ctx.project(), it.at));
+        if let Some(origin @ (Origin::User | Origin::Ambiguous)) = origin {
+            found.push((token, origin));
         }
     }
     Ok(found)
@@ -141,29 +210,69 @@ fn token_name(id: TokenId, label: &str) -> String {
     }
 }
 
-fn agent_token_warning(token: &AgentTokenRecord, email: &Email, project: &str) -> String {
+fn agent_token_warning(token: &AgentTokenRecord, creator: &str, project: &str) -> String {
     let (id, region) = (token.id, &token.region);
     let name = token_name(id, &token.label);
     format!(
-        "{email} created the agent token {name} for region `{region}` in `{project}`, which is \
+        "{creator} created the agent token {name} for region `{region}` in `{project}`, which is \
          still valid; give its agents a new token first, then revoke it with `vigilmon --project \
          {project} agent token revoke {id}`"
     )
 }
 
-fn token_warning(token: &ApiTokenRecord, email: &Email) -> String {
+fn token_warning(
+    token: &ApiTokenRecord,
+    email: &Email,
+    origin: Origin,
+    is_revoked: bool,
+) -> String {
     let (id, role, project) = (token.id, token.role.as_str(), &token.project);
-    let name = token_name(id, &token.label);
-    format!(
-        "{email} created the {role} token {name} in `{project}`, which is still valid; revoke it \
-         with `vigilmon --project {project} token revoke {id}`"
-    )
+    let subject = format!(
+        "the {role} token {} in `{project}`",
+        token_name(id, &token.label)
+    );
+    let replace = "create a new token for any script that uses it";
+    let revoke = format!("revoke it with `vigilmon --project {project} token revoke {id}`");
+    match (is_revoked, is_personal(token, email)) {
+        (true, true) => format!("revoked {subject}; {replace}"),
+        (true, false) => format!("revoked {subject}, which {email} created; {replace}"),
+        (false, true) => format!("{subject} is still valid; {revoke}"),
+        (false, false) => format!(
+            "{} created {subject}, which is still valid; {revoke}",
+            origin.subject(email)
+        ),
+    }
 }
 
-/// A user and the tokens that originate from them, including those that are no longer valid.
+/// Whether the token's label is the user's address.
+fn is_personal(token: &ApiTokenRecord, email: &Email) -> bool {
+    Email::parse(&token.label).is_ok_and(|label| label == *email)
+}
+
+/// Whether a token or an invitation originates from the user.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Origin {
+    User,
+    /// Its creator's label belonged both to a token of the user and to someone else's, one of them in
+    /// `default`. It is only listed, because a revocation cannot be undone.
+    Ambiguous,
+    Other,
+}
+
+impl Origin {
+    /// The subject of a sentence about the creation.
+    fn subject(self, email: &Email) -> String {
+        match self {
+            Self::User => email.to_string(),
+            Self::Ambiguous | Self::Other => format!("{email} may have"),
+        }
+    }
+}
+
+/// A user, and the origin of each token, even if it is no longer valid.
 struct Creator<'a> {
     email: &'a Email,
-    tokens: Vec<ApiTokenRecord>,
+    tokens: Vec<(ApiTokenRecord, Origin)>,
 }
 
 impl<'a> Creator<'a> {
@@ -172,15 +281,20 @@ impl<'a> Creator<'a> {
         let mut creator = Self { email, tokens };
         all.sort_by_key(|token| token.created_at);
         for token in all {
-            if creator.acted_as(&token.created_by, &token.project, token.created_at) {
-                creator.tokens.push(token);
-            }
+            let origin = match is_personal(&token, email) {
+                true => Origin::User,
+                false => creator.origin(&token.created_by, &token.project, token.created_at),
+            };
+            creator.tokens.push((token, origin));
         }
         creator
     }
 
-    /// Whether a name in a project's audit log meant this user. Labels can be reused after a revocation.
-    fn acted_as(&self, actor: &str, project: &str, at: Time) -> bool {
+    /// Whom a name in a project's audit log meant. Labels can be reused after a revocation.
+    fn origin(&self, actor: &str, project: &str, at: Time) -> Origin {
+        if actor == self.email.as_str() {
+            return Origin::User;
+        }
         let is_actor = |token: &ApiTokenRecord| {
             let is_named = match token.label.as_str() {
                 "" => actor == token.id.to_string(),
@@ -188,9 +302,12 @@ impl<'a> Creator<'a> {
             };
             let end = token.revoked_at.or(token.expires_at);
             is_named
+                && token.role == Role::Admin
                 && [project, DEFAULT_PROJECT].contains(&token.project.as_str())
                 && (token.created_at..=end.unwrap_or(Time::FAR_FUTURE)).contains(&at)
         };
-        actor == self.email.as_str() || self.tokens.iter().any(is_actor)
+        let actors = self.tokens.iter().filter(|it| is_actor(&it.0));
+        let merge = |one: Origin, other: Origin| if one == other { one } else { Origin::Ambiguous };
+        actors.map(|it| it.1).reduce(merge).unwrap_or(Origin::Other)
     }
 }

@@ -6,7 +6,7 @@ use vigilmon_engine::engine::NewInvitation;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
-use super::created_access::{self, Loss};
+use super::created_access::{CreatedAccess, Loss};
 use super::{Admin, Result, error, page};
 
 pub async fn invite(ctx: &Admin, request: v1::CreateInvitationRequest) -> Result<v1::Invitation> {
@@ -53,13 +53,14 @@ pub async fn list(ctx: &Admin, request: v1::ListMembersRequest) -> Result<v1::Li
 pub async fn update(ctx: &Admin, request: v1::UpdateMemberRequest) -> Result<v1::Member> {
     let (email, role) = email_and_role(&request.email, request.role())?;
     // Roles are ordered from the most privileged one.
-    let warnings = match ctx.member_role(&email) {
-        Some(old) if old < role => created_access::warnings(ctx, &email, Loss::Role).await,
-        _ => Vec::new(),
+    let created = match ctx.member_role(&email) {
+        Some(old) if old < role => CreatedAccess::find(ctx, &email, Loss::Role).await,
+        _ => CreatedAccess::default(),
     };
-    let member = ctx.set_member_role(email, role, ctx.is_operator()).await?;
+    let changed = ctx.set_member_role(email.clone(), role, ctx.is_operator(), created.revocable());
+    let (member, revoked) = changed.await?;
     Ok(v1::Member {
-        warnings,
+        warnings: created.warnings(&email, &revoked),
         ..to_wire(&member)
     })
 }
@@ -74,8 +75,11 @@ pub async fn delete(
 ) -> Result<v1::DeleteMemberResponse> {
     let email = email(&request.email)?;
     let mut warnings = ctx.removal_warnings(&email);
-    warnings.extend(created_access::warnings(ctx, &email, Loss::Role).await);
-    ctx.remove_member(email, ctx.is_operator()).await?;
+    let created = CreatedAccess::find(ctx, &email, Loss::Role).await;
+    let revoked = ctx
+        .remove_member(email.clone(), ctx.is_operator(), created.revocable())
+        .await?;
+    warnings.extend(created.warnings(&email, &revoked));
     Ok(v1::DeleteMemberResponse { warnings })
 }
 

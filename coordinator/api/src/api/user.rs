@@ -4,7 +4,7 @@ use vigilmon_common::account::{Account, LINK_LIFETIME, link_url};
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
-use super::created_access::{self, Loss};
+use super::created_access::{CreatedAccess, Loss};
 use super::member::{email, role_to_wire};
 use super::{Operator, Result, page};
 
@@ -39,8 +39,11 @@ pub(crate) async fn delete(
 ) -> Result<v1::DeleteUserResponse> {
     let email = email(&request.email)?;
     let mut warnings = ctx.account_removal_warnings(&email);
-    warnings.extend(created_access::warnings(ctx, &email, Loss::Account).await);
-    ctx.remove_account(email).await?;
+    let created = CreatedAccess::find(ctx, &email, Loss::Account).await;
+    let revoked = ctx
+        .remove_account(email.clone(), created.revocable())
+        .await?;
+    warnings.extend(created.warnings(&email, &revoked));
     Ok(v1::DeleteUserResponse { warnings })
 }
 

@@ -248,7 +248,7 @@ fn the_commands_of_the_manual_work() {
 }
 
 #[test]
-fn removing_or_demoting_a_user_lists_the_access_that_they_created() {
+fn a_demotion_revokes_derived_admin_access_in_all_projects_and_lists_the_other_tokens() {
     let up = Up::start(&options());
     let cli = up.cli();
     run(&cli, "project add acme");
@@ -266,7 +266,7 @@ fn removing_or_demoting_a_user_lists_the_access_that_they_created() {
             .env("VIGILMON_TOKEN", rest.split('<').next().unwrap())
     };
     let pipeline = create("", "pipeline");
-    create("/projects/acme", "tenant");
+    let tenant = create("/projects/acme", "tenant");
     create("", "retired");
     run(&cli, "token revoke retired");
     let derived = run(&pipeline, "token add --role viewer --label derived");
@@ -274,36 +274,40 @@ fn removing_or_demoting_a_user_lists_the_access_that_they_created() {
     assert!(cli.ok(&["token", "list"]).contains("CREATOR"));
     let friend = [("email", "friend@example.com"), ("role", "admin")];
     dev.post("/settings/members", &friend).expect(200);
+    let own = [("email", DEV), ("role", "admin")];
+    dev.post("/projects/acme/settings/members", &own)
+        .expect(200);
+    let by_token = link(&pipeline, "member invite guest@example.com --role viewer");
     run(&cli, "token add --role admin --label unrelated");
     run(&cli, "member invite unrelated@example.com --role admin");
 
-    let assert_listed = |text: &str| {
-        for name in [
-            "pipeline",
-            "tenant",
-            "derived",
-            "invited friend@example.com",
-        ] {
-            assert!(text.contains(name), "{name}: {text}");
-        }
-        for name in ["retired", "`unrelated`", "invited unrelated"] {
-            assert!(!text.contains(name), "{name}: {text}");
-        }
-    };
     let demotion = [("email", DEV), ("role", "editor")];
-    assert_listed(
-        &Visitor::operator(&up)
-            .post("/settings/members/role", &demotion)
-            .body,
-    );
+    let page = Visitor::operator(&up)
+        .post("/settings/members/role", &demotion)
+        .shows("revoked the admin token pipeline in default")
+        .shows("revoked the admin token tenant in acme")
+        .shows("canceled the invitation of friend@example.com")
+        .shows("viewer token derived in default, which is still valid");
+    for name in ["retired", "token unrelated", "invitation of unrelated"] {
+        assert!(!page.body.contains(name), "{name}");
+    }
+    fails(&pipeline, "token list", 5);
+    fails(&tenant, "token list", 5);
+    assert!(!can_join(&up, &by_token));
+    assert_eq!(run(&cli, "--project acme member list"), json!([]));
+    let members = run(&cli, "member list");
+    assert_eq!(members.as_array().unwrap().len(), 2, "{members}");
+    assert_eq!(members[1]["email"], "unrelated@example.com");
+    let audit = run(&cli, "--project acme audit").to_string();
+    assert!(audit.contains("token.revoke") && audit.contains("member.remove"));
+
     for line in [
         "member set dev@example.com --role viewer",
         "member remove dev@example.com",
         "user remove dev@example.com",
     ] {
         let warned = cli.run(&words(line)).err;
-        assert_listed(&warned);
-        assert!(warned.contains("--project acme token revoke"), "{warned}");
+        assert_eq!(warned.matches("warning:").count(), 1, "{warned}");
+        assert!(warned.contains("`derived` in `default`, which is still"));
     }
-    run(&pipeline, "token list");
 }

@@ -14,7 +14,7 @@ use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{
     AgentView, AlertingFault, CommandError, NewApiToken, NewInvitation, ProjectSummary,
-    RegionSettings, StalledPage,
+    RegionSettings, StalledPage, UserAccess,
 };
 use vigilmon_engine::settings::Revision;
 use vigilmon_store::backup::automatic;
@@ -29,6 +29,11 @@ use crate::web_sessions::Permissions;
 impl Admin {
     pub(in crate::api) fn surroundings(&self) -> &Surroundings {
         &self.api().surroundings
+    }
+
+    /// The tokens of `default`, whose admin tokens act in every project. Never return them to the caller.
+    pub(in crate::api) fn default_project_tokens(&self) -> Vec<ApiTokenRecord> {
+        self.api().engine.directory().read().api_tokens()
     }
 
     /// Audit entries, newest first.
@@ -74,8 +79,10 @@ impl Admin {
         create_api_token(token: NewApiToken) -> (ApiTokenRecord, String);
         revoke_api_token(reference: &str) -> ApiTokenRecord;
         invite_member(invitation: NewInvitation) -> (String, Time);
-        set_member_role(email: Email, role: MemberRole, by_operator: bool) -> Member;
-        remove_member(email: Email, by_operator: bool) -> ();
+        set_member_role(
+            email: Email, role: MemberRole, by_operator: bool, access: UserAccess
+        ) -> (Member, UserAccess);
+        remove_member(email: Email, by_operator: bool, access: UserAccess) -> UserAccess;
         audit_secret_export() -> ();
     }
 }
@@ -140,7 +147,7 @@ impl Operator {
 
     commands! {
         reset_account(email: Email) -> (String, Time);
-        remove_account(email: Email) -> ();
+        remove_account(email: Email, access: UserAccess) -> UserAccess;
     }
 
     delegate! {

@@ -145,7 +145,7 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    fn apply_accounts(&self, update: Update) {
+    pub(super) fn apply_accounts(&self, update: Update) {
         let projects = update.changes.iter().filter_map(|change| match change {
             AccountChange::PutMember(member) => Some(member.project),
             AccountChange::RemoveMember(project, _) => Some(*project),
@@ -177,7 +177,7 @@ pub(crate) fn check_member_quota(
     project.check_count(Resource::Members, count, count + added)
 }
 
-fn store_changes(update: &Update, by: Option<&Actor>, now: Time) -> Vec<Change> {
+pub(super) fn store_changes(update: &Update, by: Option<&Actor>, now: Time) -> Vec<Change> {
     let entries = update.events.iter().map(|event| {
         let by = by.cloned().unwrap_or_else(|| user(event));
         let kind = event.action.split('.').next().unwrap_or_default();

@@ -111,12 +111,8 @@ impl ProjectFleet<'_> {
         detail: &str,
         now: Time,
     ) -> Result<(), Failure> {
-        let object = format!("token {}", record.id);
-        let changes = vec![
-            Change::PutApiToken(record.clone()),
-            audit::entry(by, action, &object, &record.label, detail, now),
-        ];
-        self.commit(changes).await?;
+        let changes = token_changes(by, action, record, detail, now);
+        self.commit(changes.into()).await?;
         self.directory.write().put_api_token(record.clone());
         self.remove_surplus().await
     }
@@ -135,6 +131,21 @@ impl ProjectFleet<'_> {
         }
         Ok(())
     }
+}
+
+/// The changes that store a token and its audit entry.
+pub(super) fn token_changes(
+    by: &Actor,
+    action: &str,
+    record: &ApiTokenRecord,
+    detail: &str,
+    now: Time,
+) -> [Change; 2] {
+    let object = format!("token {}", record.id);
+    [
+        Change::PutApiToken(record.clone()),
+        audit::entry(by, action, &object, &record.label, detail, now),
+    ]
 }
 
 /// Finds a token by ID or label. A valid token takes precedence over others with the same label.

@@ -10,13 +10,12 @@ use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::email::removal_warning;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::time::Time;
-use vigilmon_store::Role;
 
 use super::Handle;
 use super::accounts::new_secret;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
-use crate::engine::fleet::NewInvitation;
-use crate::engine::projects::{ProjectState, lacks_member};
+use crate::engine::fleet::{NewInvitation, UserAccess};
+use crate::engine::projects::lacks_member;
 
 impl Handle {
     /// Whether the address is an active member of this project.
@@ -119,6 +118,7 @@ impl Handle {
     }
 
     /// Changes the role of a member or an invitation. Only an operator may demote the last admin.
+    /// Also returns the part of `access` that was revoked.
     ///
     /// # Errors
     /// There is no such member, or the project would lose its last admin.
@@ -128,21 +128,20 @@ impl Handle {
         email: Email,
         role: MemberRole,
         by_operator: bool,
-    ) -> Result<Member, CommandError> {
-        let project = Arc::clone(&self.project);
-        self.administer(by, Object::Member, &email.clone(), move |accounts, now| {
-            if role != MemberRole::Admin {
-                check_admin_remains(accounts, &project, &email, by_operator, now)?;
-            }
-            let update = accounts.set_role(project.id, &email, role, now)?;
-            let member = accounts.member(project.id, &email, now).cloned();
+        access: UserAccess,
+    ) -> Result<(Member, UserAccess), CommandError> {
+        let project = self.project.id;
+        let command = move |accounts: &Accounts, email: &Email, now: Time| {
+            let update = accounts.set_role(project, email, role, now)?;
+            let member = accounts.member(project, email, now).cloned();
             let member = member.ok_or(AccountError::UnknownMember)?;
             Ok((update, Member { role, ..member }))
-        })
-        .await
+        };
+        self.offboard(by, Object::Member, email, by_operator, access, command)
+            .await
     }
 
-    /// Removes a member or cancels an invitation.
+    /// Removes a member or cancels an invitation. Returns the part of `access` that was revoked.
     ///
     /// # Errors
     /// There is no such member, or the project would lose its last admin.
@@ -151,13 +150,14 @@ impl Handle {
         by: Actor,
         email: Email,
         by_operator: bool,
-    ) -> Result<(), CommandError> {
-        let project = Arc::clone(&self.project);
-        self.administer(by, Object::Member, &email.clone(), move |accounts, now| {
-            check_admin_remains(accounts, &project, &email, by_operator, now)?;
-            Ok((accounts.remove_member(project.id, &email, now)?, ()))
-        })
-        .await
+        access: UserAccess,
+    ) -> Result<UserAccess, CommandError> {
+        let project = self.project.id;
+        let command = move |accounts: &Accounts, email: &Email, now: Time| {
+            Ok((accounts.remove_member(project, email, now)?, ()))
+        };
+        let removed = self.offboard(by, Object::Member, email, by_operator, access, command);
+        Ok(removed.await?.1)
     }
 
     /// Clears an account's credentials and sessions. Returns the secret of a link that sets a new
@@ -171,35 +171,48 @@ impl Handle {
         email: Email,
     ) -> Result<(String, Time), CommandError> {
         let (secret, link) = new_secret();
-        self.administer(by, Object::User, &email.clone(), move |accounts, now| {
-            Ok((accounts.reset_account(&email, link, now)?, (secret, now)))
-        })
-        .await
+        let address = email.clone();
+        let reset = self.update_accounts(Some(by), move |accounts, now| {
+            Ok((accounts.reset_account(&address, link, now)?, (secret, now)))
+        });
+        let result = reset.await?;
+        result.map_err(|error| command_error(error, Object::User, &email))
     }
 
-    /// Removes an account from the installation and from all projects.
+    /// Removes an account from the installation and from all projects. Returns the part of `access`
+    /// that was revoked.
     ///
     /// # Errors
     /// There is no such account, or it is the last operator.
-    pub async fn remove_account(&self, by: Actor, email: Email) -> Result<(), CommandError> {
-        let default = Arc::clone(self.context.projects.default_project());
-        self.administer(by, Object::User, &email.clone(), move |accounts, now| {
-            check_admin_remains(accounts, &default, &email, true, now)?;
-            Ok((accounts.remove_account(&email)?, ()))
-        })
-        .await
+    pub async fn remove_account(
+        &self,
+        by: Actor,
+        email: Email,
+        access: UserAccess,
+    ) -> Result<UserAccess, CommandError> {
+        let default = self.in_project_of(ProjectId::DEFAULT);
+        let command =
+            |accounts: &Accounts, email: &Email, _: Time| Ok((accounts.remove_account(email)?, ()));
+        let removed = default.offboard(by, Object::User, email, true, access, command);
+        Ok(removed.await?.1)
     }
 
-    /// Runs a command on a member or an account that an admin has named.
-    async fn administer<T: Send + 'static>(
+    async fn offboard<T: Send + 'static>(
         &self,
         by: Actor,
         object: Object,
-        email: &Email,
-        command: impl FnOnce(&Accounts, Time) -> Result<(Update, T), AccountError> + Send + 'static,
-    ) -> Result<T, CommandError> {
-        let result = self.update_accounts(Some(by), command).await?;
-        result.map_err(|error| command_error(error, object, email))
+        email: Email,
+        by_operator: bool,
+        access: UserAccess,
+        command: impl FnOnce(&Accounts, &Email, Time) -> Result<(Update, T), AccountError>
+        + Send
+        + 'static,
+    ) -> Result<(T, UserAccess), CommandError> {
+        let user = email.clone();
+        let done = self
+            .fleet(move |fleet| Box::pin(fleet.offboard(by, user, by_operator, access, command)));
+        let result = done.await?;
+        result.map_err(|error| command_error(error, object, &email))
     }
 }
 
@@ -213,34 +226,12 @@ fn command_error(error: AccountError, object: Object, email: &Email) -> CommandE
             name: email.to_string(),
         },
         AccountError::LastAdmin => CommandError::Refused {
-            message: format!("{email} is the last admin, and the project has no valid admin token"),
+            message: format!("{email} is the last admin, and no valid admin token would remain"),
             hint: "give another member the admin role first".to_owned(),
         },
         error => CommandError::Refused {
             message: error.to_string(),
             hint: String::new(),
         },
-    }
-}
-
-/// Fails if a project would have neither an admin nor a valid admin token without this member. An
-/// operator may leave any project but `default` like that, because operators can still administer it.
-fn check_admin_remains(
-    accounts: &Accounts,
-    project: &ProjectState,
-    email: &Email,
-    by_operator: bool,
-    now: Time,
-) -> Result<(), AccountError> {
-    if (by_operator && !project.id.is_default()) || !accounts.is_only_admin(project.id, email) {
-        return Ok(());
-    }
-    let tokens = project.directory.read().api_tokens();
-    match tokens
-        .iter()
-        .any(|it| it.role == Role::Admin && it.is_good(now))
-    {
-        true => Ok(()),
-        false => Err(AccountError::LastAdmin),
     }
 }

@@ -10,7 +10,7 @@ use vigilmon_common::web_session::IDLE_FOR;
 
 use super::rotations::rotation;
 use crate::engine::testkit::{Fixture, by};
-use crate::engine::{CommandError, Handle, NewApiToken, NewInvitation};
+use crate::engine::{CommandError, Handle, NewApiToken, NewInvitation, UserAccess};
 
 fn email(name: &str) -> Email {
     Email::parse(&format!("{name}@example.com")).unwrap()
@@ -45,7 +45,15 @@ async fn the_last_admin_stays_unless_a_token_or_an_operator_can_take_over() {
     let fixture = Fixture::start().await;
     let (acme, _) = sign_up(&fixture).await;
     let owner = email("owner");
-    let set_role = |role, by_operator| acme.set_member_role(by(), owner.clone(), role, by_operator);
+    let set_role = |role, by_operator| {
+        acme.set_member_role(
+            by(),
+            owner.clone(),
+            role,
+            by_operator,
+            UserAccess::default(),
+        )
+    };
     let is_last_admin = |error: CommandError| error.to_string().contains("is the last admin");
 
     // A pending invitation may never be accepted.
@@ -53,7 +61,9 @@ async fn the_last_admin_stays_unless_a_token_or_an_operator_can_take_over() {
     assert!(is_last_admin(
         set_role(MemberRole::Viewer, false).await.unwrap_err()
     ));
-    let removed = acme.remove_member(by(), owner.clone(), false).await;
+    let removed = acme
+        .remove_member(by(), owner.clone(), false, UserAccess::default())
+        .await;
     assert!(is_last_admin(removed.unwrap_err()));
 
     set_role(MemberRole::Viewer, true).await.unwrap();
@@ -67,7 +77,10 @@ async fn the_last_admin_stays_unless_a_token_or_an_operator_can_take_over() {
         .engine
         .accept_invitation(&link, Joiner::Account(owner.clone()));
     joined.await.unwrap();
-    let removed = fixture.engine.remove_account(by(), owner).await;
+    let removed = fixture
+        .engine
+        .remove_account(by(), owner, UserAccess::default())
+        .await;
     assert!(is_last_admin(removed.unwrap_err()));
     fixture.stop().await;
 }
@@ -94,7 +107,7 @@ async fn a_rotation_of_an_untrusted_project_adds_a_member_for_one_who_was_remove
     }
     let primary = create("primary", rotation(&members)).await;
     assert_eq!(acme.routing().expand(&[primary]), members[..1]);
-    acme.remove_member(by(), email("leaver"), false)
+    acme.remove_member(by(), email("leaver"), false, UserAccess::default())
         .await
         .unwrap();
     assert_eq!(acme.routing().expand(&[primary]), members);

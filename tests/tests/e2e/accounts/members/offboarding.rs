@@ -1,14 +1,132 @@
-//! The removal of an admin lists all remaining access, and revokes none of it.
+//! The removal of a user revokes their admin access and personal tokens, and lists the rest.
 
-use vigilmon_tests::command_line::words;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::{fails, words};
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::up::Up;
 use vigilmon_tests::visitor::Visitor;
 
-use super::{DEV, is_signed_in, link, options, run};
+use super::{DEV, can_join, is_signed_in, link, options, run};
+
+/// Runs `token add`, and returns a CLI with the new token.
+fn with_token(up: &Up, creator: &Cli, line: &str) -> Cli {
+    let token = run(creator, line);
+    up.cli()
+        .env("VIGILMON_TOKEN", token["token"].as_str().unwrap())
+}
+
+fn is_valid(cli: &Cli) -> bool {
+    cli.run(&words("monitor list")).code == 0
+}
 
 #[test]
-fn offboarding_an_admin_on_call_lists_their_tokens_invitation_channel_and_rotations() {
+fn a_token_with_the_address_as_its_label_ends_with_its_role_in_its_project() {
+    let up = Up::start(&options());
+    let cli = up.cli();
+    run(&cli, "project add acme");
+    let invite = "member invite dev@example.com --role admin";
+    let dev = Visitor::join(&up, &link(&cli, invite));
+    let to_acme = link(&cli, &format!("--project acme {invite}"));
+    dev.post(&to_acme, &[]).expect(303);
+    let add = "token add --label Dev@Example.com --role";
+    let editor = with_token(&up, &cli, &format!("{add} editor"));
+    let admin = with_token(&up, &cli, &format!("--project acme {add} admin"));
+    let derived = with_token(&up, &admin, "token add --role admin --label derived");
+    let pipeline = with_token(&up, &admin, "token add --role editor --label ci");
+    let invitation = link(&cli, "member invite ops@example.com --role admin");
+    let valid = || [&editor, &admin, &derived, &pipeline].map(is_valid);
+
+    // An operator remains an admin of every project.
+    run(
+        &cli,
+        "--project acme member set dev@example.com --role viewer",
+    );
+    assert_eq!(valid(), [true; 4]);
+    run(
+        &cli,
+        "--project acme member set dev@example.com --role admin",
+    );
+    run(&cli, "member set dev@example.com --role editor");
+    assert_eq!(valid(), [true; 4]);
+    let printed = cli.run(&words("member remove dev@example.com")).err;
+    assert!(printed.contains("revoked the editor token"), "{printed}");
+    assert_eq!(valid(), [false, true, true, true]);
+
+    // The caller keeps its own token.
+    let printed = admin.run(&words("member remove dev@example.com")).err;
+    assert!(printed.contains("in `acme` is still valid"), "{printed}");
+    assert_eq!(valid(), [false, true, false, true]);
+    run(&cli, "user remove dev@example.com");
+    assert_eq!(valid(), [false, false, false, true]);
+    assert!(can_join(&up, &invitation));
+}
+
+#[test]
+fn access_from_a_label_that_someone_else_also_used_is_listed_but_not_revoked() {
+    let up = Up::start(&options());
+    let cli = up.cli();
+    run(&cli, "project add acme --trusted");
+    let invite = "--project acme member invite dev@example.com --role admin";
+    let dev = Visitor::join(&up, &link(&cli, invite));
+    let namesake = [("label", "local-admin"), ("role", "admin")];
+    dev.post("/projects/acme/settings/tokens", &namesake)
+        .expect(200);
+    let owner = with_token(
+        &up,
+        &cli,
+        "--project acme token add --role admin --label owner",
+    );
+    let invitation = link(&owner, "member invite ops@example.com --role admin");
+
+    let printed = owner.run(&words("member remove dev@example.com")).err;
+    for expected in [
+        "revoked the admin token `local-admin` in `acme`",
+        "may have created the admin token `owner`",
+        "may have invited ops@example.com",
+    ] {
+        assert!(printed.contains(expected), "{expected}: {printed}");
+    }
+    assert!(!printed.contains("`default`"), "{printed}");
+    run(&cli, "user remove dev@example.com");
+    assert!(is_valid(&owner) && can_join(&up, &invitation));
+}
+
+#[test]
+fn admins_who_demote_themselves_leave_a_way_to_administer_the_project() {
+    let up = Up::start(&options());
+    let cli = up.cli();
+    run(&cli, "project add acme");
+    let dev = Visitor::join(
+        &up,
+        &link(&cli, "member invite dev@example.com --role admin"),
+    );
+    let owner = Visitor::join(
+        &up,
+        &link(
+            &cli,
+            "--project acme member invite owner@example.com --role admin",
+        ),
+    );
+    let token = [("label", "own"), ("role", "admin")];
+    owner
+        .post("/projects/acme/settings/tokens", &token)
+        .expect(200);
+    let demotion = [("email", "owner@example.com"), ("role", "viewer")];
+    let page = owner.post("/projects/acme/settings/members/role", &demotion);
+    page.expect(409).shows("is the last admin");
+
+    let add = "token add --role admin --label";
+    let lasting = with_token(&up, &cli, &format!("{add} dev@example.com"));
+    let expiring = with_token(&up, &lasting, &format!("{add} expiring --ttl 1d"));
+    run(&lasting, "token revoke local-admin");
+    let demotion = [("email", DEV), ("role", "viewer")];
+    dev.post("/settings/members/role", &demotion).expect(303);
+    run(&lasting, "token list");
+    fails(&expiring, "token list", 5);
+}
+
+#[test]
+fn offboarding_an_admin_on_call_lists_their_tokens_channel_and_rotations() {
     let mail = MailServer::start();
     let up = Up::start(&options().smtp(&mail));
     let (cli, operator) = (up.cli(), Visitor::operator(&up));
@@ -16,7 +134,7 @@ fn offboarding_an_admin_on_call_lists_their_tokens_invitation_channel_and_rotati
         &up,
         &link(&cli, "member invite dev@example.com --role admin"),
     );
-    let token = [("label", "pipeline"), ("role", "admin")];
+    let token = [("label", "pipeline"), ("role", "editor")];
     dev.post("/settings/tokens", &token).expect(200);
     dev.post("/new/agent", &[("region", "edge")]).expect(303);
     let friend = [("email", "friend@example.com"), ("role", "admin")];
@@ -44,6 +162,7 @@ fn offboarding_an_admin_on_call_lists_their_tokens_invitation_channel_and_rotati
         .run(&words("member set dev@example.com --role editor"))
         .err;
     assert!(demoted.contains("region `edge`"), "{demoted}");
+    assert!(demoted.contains("invitation of friend@"), "{demoted}");
     assert!(!demoted.contains("channel"), "{demoted}");
     let page = operator.post("/settings/members/remove", &[("email", DEV)]);
     page.shows("for region edge")
@@ -54,7 +173,6 @@ fn offboarding_an_admin_on_call_lists_their_tokens_invitation_channel_and_rotati
     for expected in [
         "token `pipeline`",
         "region `edge`",
-        "invited friend@example.com",
         "channel `dev` lists dev@example.com and still emails",
         "`primary`",
         "`covered`",
@@ -71,9 +189,9 @@ fn offboarding_an_admin_on_call_lists_their_tokens_invitation_channel_and_rotati
         .split('`')
         .filter_map(|it| it.strip_prefix("vigilmon --project default "));
     let revocations: Vec<_> = commands.collect();
-    assert_eq!(revocations.len(), 3, "{warned}");
+    assert_eq!(revocations.len(), 2, "{warned}");
     // Each command is audited only if the access was still valid.
-    let actions = ["token.revoke", "agent_token.revoke", "member.remove"];
+    let actions = ["token.revoke", "agent_token.revoke"];
     for (line, action) in revocations.into_iter().zip(actions) {
         cli.ok(&words(line));
         assert_eq!(run(&cli, "audit")[0]["action"], action);
