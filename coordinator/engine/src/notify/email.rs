@@ -192,9 +192,7 @@ impl Mailer {
             RowSubject::Warning(id) => mail.references(format!("<warning-{id}@{domain}>")),
             RowSubject::Test(_) | RowSubject::Report(_) | RowSubject::Shift(_) => mail,
         };
-        for address in to {
-            mail = mail.to(Mailbox::new(None, address.clone()));
-        }
+        mail = mail.raw_header(smtp::message::recipients(to));
         let parts = match report::of(entry) {
             Some(summary) => report::parts(message, &summary),
             None => parts(message),

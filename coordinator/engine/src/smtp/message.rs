@@ -2,11 +2,17 @@
 
 use std::time::{Duration, SystemTime};
 
+use lettre::Address;
 use lettre::message::header::{ContentTransferEncoding, HeaderName, HeaderValue};
 use lettre::message::{Body, Mailbox, Message, MessageBuilder};
+use vigilmon_common::text::truncate;
 use vigilmon_common::time::Time;
 
 use super::one_line;
+
+/// The longest ASCII word in a header, in bytes. lettre folds ASCII text only between words, and
+/// servers reject a line of more than 998 bytes.
+const WORD_MAX: usize = 200;
 
 /// Starts an automatically generated email. `key` is the unique part of its Message-ID.
 pub fn builder(from: &Mailbox, subject: &str, date: Time, key: &str) -> MessageBuilder {
@@ -30,9 +36,25 @@ pub(crate) fn named(mailbox: &Mailbox, name: &str) -> Mailbox {
     }
 }
 
-/// User text for a header. Email clients would decode an RFC 2047 encoded word in it.
+/// The `To` header, with one address per line. lettre never folds a list of addresses.
+pub(crate) fn recipients(addresses: &[Address]) -> HeaderValue {
+    let addresses: Vec<&str> = addresses.iter().map(AsRef::as_ref).collect();
+    // An `Address` contains no line break. lettre parses the raw value to build the envelope.
+    let (raw, folded) = (addresses.join(", "), addresses.join(",\r\n "));
+    HeaderValue::dangerous_new_pre_encoded(HeaderName::new_from_ascii_str("To"), raw, folded)
+}
+
+/// User text for a header, in a form that lettre can fold. Email clients would decode an RFC 2047
+/// encoded word in it.
 fn literal(text: &str) -> String {
-    one_line(text).replace("=?", "= ?")
+    let text = one_line(text).replace("=?", "= ?");
+    let words = text.split(' ').filter(|word| !word.is_empty());
+    // Other words are encoded, and then folded anywhere. They can be a whole Japanese sentence.
+    let words = words.map(|word| match word.is_ascii() {
+        true => truncate(word, WORD_MAX),
+        false => word.into(),
+    });
+    Vec::from_iter(words).join(" ")
 }
 
 /// A header that is folded only at spaces, and encoded only if it is not ASCII.
@@ -49,4 +71,28 @@ pub fn unwrapped(text: String) -> Body {
     }
     let bytes = text.replace('\n', "\r\n").into_bytes();
     Body::dangerous_pre_encoded(bytes, ContentTransferEncoding::SevenBit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_subject_is_folded_within_the_line_limit() {
+        let from: Mailbox = "vigilmon@example.org".parse().unwrap();
+        for filler in ["a", " ", "=?", "障", "aä"] {
+            let subject = format!("DOWN: {} (api)", filler.repeat(2000));
+            let mail = builder(&from, &subject, Time::EPOCH, "key").to(from.clone());
+            let text = mail.body(String::new()).unwrap().formatted();
+            let text = String::from_utf8(text).unwrap();
+            assert!(text.lines().all(|line| line.len() <= 998), "{text}");
+            assert!(text.contains("(api)"), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_sentence_without_spaces_is_not_shortened() {
+        let sentence = "障害".repeat(100);
+        assert_eq!(literal(&sentence), sentence);
+    }
 }

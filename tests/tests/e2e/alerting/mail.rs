@@ -356,3 +356,32 @@ fn internationalized_addresses_work_if_the_server_supports_them() {
     );
     assert_eq!(add("ops@bücher.example").code, 0);
 }
+
+/// The server rejects lines of more than 998 bytes, as RFC 5321 allows.
+#[test]
+fn an_alert_with_the_most_recipients_and_the_longest_url_is_delivered() {
+    let smtp = MailServer::start();
+    let fixture = MailFixture::start(&smtp, &smtp.url());
+    let to = Vec::from_iter((1..=50).map(|n| format!("first.lastname{n:02}@example.org")));
+    let cli = &fixture.cli;
+    cli.ok(&["channel", "edit", "mail", "--email", &to.join(",")]);
+    let target = Target::start();
+    target.behave(Behaviour::status(503));
+    let url = format!(
+        "{:a<4096}",
+        target.url().trim_end_matches('/').to_owned() + "/"
+    );
+    cli.ok(&["monitor", "add", "site", "--http", &url, "--every", "1s"]);
+    let assert_delivered = |prefix: &str| {
+        let mail = wait::until("the email arrives", WAIT_TIMEOUT, || {
+            let mut all = smtp.messages().into_iter();
+            all.find(|it| it.subject.starts_with(prefix))
+        });
+        assert_eq!(mail.to, to);
+        assert_eq!(mail.headers["To"], to.join(", "));
+        assert!(mail.subject.contains("a… (site)"), "{}", mail.subject);
+    };
+    assert_delivered("DOWN");
+    target.behave(Behaviour::healthy());
+    assert_delivered("UP");
+}
