@@ -27,6 +27,22 @@ pub(super) fn zone_directory(name: &str) -> TempDir {
     directory
 }
 
+#[test]
+fn the_newer_of_the_host_and_the_bundled_time_zone_rules_applies() {
+    // Noon in Japan is at 03:00 UTC, and at 11:00 UTC by the rules of this host.
+    for (release, due) in [("2025b", "T03:00"), ("2999a", "T11:00")] {
+        let zones = zone_directory("Japan");
+        let header = format!("# version {release}\n");
+        fs::write(zones.path().join("tzdata.zi"), header).unwrap();
+        let up = Up::start(&Options::coordinator().env("TZDIR", zones.path().to_str().unwrap()));
+        let cli = up.cli();
+        let add = ["heartbeat", "add", "job", "--cron", "0 12 * * *"];
+        cli.ok(&[&add[..], &["--tz", "Japan", "--alarm-before-first-ping"]].concat());
+        let next = cli.json(&["heartbeat", "show", "job"])["next_expected_at"].to_string();
+        assert!(next.contains(due), "{release}: {next}");
+    }
+}
+
 /// A stopped installation, in which this command used a zone that only its host had.
 fn with_host_only_zone(command: &str) -> Up {
     let zones = zone_directory("Office");
