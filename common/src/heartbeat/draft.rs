@@ -46,9 +46,21 @@ impl HeartbeatDraft {
     /// # Errors
     /// A value is malformed or out of range, or refers to a missing object.
     pub fn check(&self, known: &Known<'_>) -> Result<HeartbeatSpec, Problems> {
+        self.check_over(None, known)
+    }
+
+    /// Like [`Self::check`], but accepts the time zone of `stored` even if this host lacks it.
+    ///
+    /// # Errors
+    /// As for [`Self::check`].
+    pub fn check_over(
+        &self,
+        stored: Option<&HeartbeatSpec>,
+        known: &Known<'_>,
+    ) -> Result<HeartbeatSpec, Problems> {
         let mut problems = Problems::none();
         let name = common::name(self.name.as_ref(), "a heartbeat", &mut problems);
-        let schedule = self.check_schedule(&mut problems);
+        let schedule = self.check_schedule(stored, &mut problems);
         let grace = check_duration("grace", self.grace, &mut problems);
         let max_run = check_duration("max_run", self.max_run, &mut problems);
         let max_run = max_run.filter(|span| !span.is_zero());
@@ -76,7 +88,11 @@ impl HeartbeatDraft {
         })
     }
 
-    fn check_schedule(&self, problems: &mut Problems) -> Option<Schedule> {
+    fn check_schedule(
+        &self,
+        stored: Option<&HeartbeatSpec>,
+        problems: &mut Problems,
+    ) -> Option<Schedule> {
         match (self.every, &self.cron) {
             (Some(_), Some(_)) => {
                 let message = "a heartbeat cannot have both an interval and a cron expression";
@@ -108,13 +124,24 @@ impl HeartbeatDraft {
                 }
                 Some(Schedule::Every(every))
             }
-            (None, Some(cron)) => self.check_cron(cron, problems),
+            (None, Some(cron)) => self.check_cron(cron, stored, problems),
         }
     }
 
-    fn check_cron(&self, cron: &str, problems: &mut Problems) -> Option<Schedule> {
+    fn check_cron(
+        &self,
+        cron: &str,
+        stored: Option<&HeartbeatSpec>,
+        problems: &mut Problems,
+    ) -> Option<Schedule> {
         let time_zone = self.tz.as_deref().unwrap_or(TIME_ZONE_DEFAULT);
-        let error = match Cron::parse(cron, time_zone) {
+        let parsed = match stored.map(|it| &it.schedule) {
+            Some(Schedule::Cron(it)) if it.time_zone() == time_zone => {
+                Cron::from_stored(cron, time_zone)
+            }
+            _ => Cron::parse(cron, time_zone),
+        };
+        let error = match parsed {
             Ok(cron) => return Some(Schedule::Cron(cron)),
             Err(error) => error,
         };

@@ -111,6 +111,25 @@ impl Cron {
     pub fn parse(expression: &str, time_zone: &str) -> Result<Self, InvalidSchedule> {
         let unknown = || InvalidSchedule::TimeZone(excerpt(time_zone));
         let zone = zones::get(time_zone).ok_or_else(unknown)?;
+        Self::in_zone(expression, time_zone, Some(zone))
+    }
+
+    /// Like [`Self::parse`], but uses UTC for an unknown zone, and keeps its name. A stored name can
+    /// be one that only another host had, such as `localtime`.
+    ///
+    /// # Errors
+    /// The expression is invalid or matches no date.
+    pub fn from_stored(expression: &str, time_zone: &str) -> Result<Self, InvalidSchedule> {
+        Self::in_zone(expression, time_zone, zones::get(time_zone))
+    }
+
+    fn in_zone(
+        expression: &str,
+        name: &str,
+        zone: Option<TimeZone>,
+    ) -> Result<Self, InvalidSchedule> {
+        let canonical = zone.as_ref().and_then(TimeZone::iana_name);
+        let time_zone = canonical.unwrap_or(name).into();
         let (expression, fields) =
             parser::read(expression).map_err(|diagnosis| InvalidSchedule::Expression {
                 given: excerpt(expression),
@@ -120,9 +139,9 @@ impl Cron {
         Ok(Self {
             parts: Box::new(CronParts {
                 expression: expression.into(),
-                time_zone: zone.iana_name().unwrap_or(time_zone).into(),
+                time_zone,
                 fields,
-                zone,
+                zone: zone.unwrap_or(TimeZone::UTC),
             }),
         })
     }

@@ -56,10 +56,11 @@ pub enum RestoreError {
     #[error("{} is corrupt: {cause}; use a different backup", .file.display())]
     Damaged { file: PathBuf, cause: String },
     /// A record cannot be decoded.
-    #[error("cannot restore {}: {}", .file.display(), .cause.with_remedy(&format!(
-        "use the version that wrote it ({version}) or a newer one, and the secret.key that was in \
-         use at backup time"
-    )))]
+    #[error(
+        "cannot restore {}: {cause}; use the version that wrote it ({version}) or a newer one, and \
+         the secret.key that was in use at backup time",
+        .file.display()
+    )]
     Unreadable {
         file: PathBuf,
         /// The Vigilmon version that wrote the backup.

@@ -37,29 +37,6 @@ pub enum StoreError {
         /// `state` or `history`.
         store: &'static str,
     },
-    #[error(transparent)]
-    TimeZone(UnknownTimeZone),
-}
-
-/// A stored schedule has a zone that neither the host's database nor the bundled one has.
-#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error(
-    "{resource} uses the time zone `{zone}`, which this host lacks; update the tzdata package, or \
-     set TZDIR to a directory that has this zone"
-)]
-pub struct UnknownTimeZone {
-    pub(crate) resource: String,
-    pub(crate) zone: String,
-}
-
-impl StoreError {
-    /// The message with this fix, unless the error includes its own.
-    pub(crate) fn with_remedy(&self, remedy: &str) -> String {
-        match self {
-            Self::TimeZone(_) => self.to_string(),
-            _ => format!("{self}; {remedy}"),
-        }
-    }
 }
 
 /// Whether a store has failed. The first failure is permanent, because further writes would leave a

@@ -74,7 +74,7 @@ pub use change::{
 pub use data_dir::{DataDir, DataDirError};
 pub use disk_history::DiskHistory;
 pub use disk_state::DiskState;
-pub use error::{Health, StoreError, UnknownTimeZone};
+pub use error::{Health, StoreError};
 pub use history::RAW_RETENTION;
 pub use history::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, DeliveryResult, EventRecord,

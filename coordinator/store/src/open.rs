@@ -74,9 +74,10 @@ pub enum OpenError {
         folder: PathBuf,
     },
     /// The state holds a record that this version cannot read.
-    #[error("{}", .0.with_remedy(
-        "run the version that wrote it or a newer one, with the secret.key that was in use at the time"
-    ))]
+    #[error(
+        "{0}; run the version that wrote it or a newer one, with the secret.key that was in use at \
+         the time"
+    )]
     Unreadable(StoreError),
 }
 
@@ -377,9 +378,7 @@ async fn open_state(
     }
     match loaded {
         Ok(state) => Ok((store, state, has_large_values)),
-        Err(error @ (StoreError::Unreadable { .. } | StoreError::TimeZone(_))) => {
-            Err(OpenError::Unreadable(error))
-        }
+        Err(error @ StoreError::Unreadable { .. }) => Err(OpenError::Unreadable(error)),
         Err(error) => Err(damaged(Cause::new(error))),
     }
 }

@@ -11,8 +11,6 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::time::Time;
 use vigilmon_proto::store::v1 as pb;
 
-use crate::error::UnknownTimeZone;
-
 mod account;
 mod channel;
 mod dependencies;
@@ -50,16 +48,12 @@ const VERSION: u8 = 1;
 
 /// A decoding error.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub(crate) enum Invalid {
-    #[error("{0}")]
-    Malformed(String),
-    #[error(transparent)]
-    TimeZone(UnknownTimeZone),
-}
+#[error("{0}")]
+pub(crate) struct Invalid(String);
 
 impl Invalid {
     fn new(message: impl std::fmt::Display) -> Self {
-        Self::Malformed(message.to_string())
+        Self(message.to_string())
     }
 }
 
@@ -99,10 +93,8 @@ pub(super) fn unframe<M: Message + Default>(bytes: &[u8]) -> Result<M, Invalid> 
 fn versioned(bytes: &[u8]) -> Result<&[u8], Invalid> {
     match bytes.split_first() {
         Some((&VERSION, rest)) => Ok(rest),
-        Some((version, _)) => Err(Invalid::Malformed(format!(
-            "unsupported record version {version}"
-        ))),
-        None => Err(Invalid::Malformed("it is empty".to_owned())),
+        Some((version, _)) => Err(Invalid(format!("unsupported record version {version}"))),
+        None => Err(Invalid("it is empty".to_owned())),
     }
 }
 
@@ -145,12 +137,11 @@ fn millis(time: Option<Time>) -> Option<i64> {
 }
 
 fn name(text: &str) -> Result<Name, Invalid> {
-    Name::parse(text).map_err(|e| Invalid::Malformed(format!("`{text}` is not a valid name: {e}")))
+    Name::parse(text).map_err(|e| Invalid(format!("`{text}` is not a valid name: {e}")))
 }
 
 fn region(text: &str) -> Result<Region, Invalid> {
-    Region::parse(text)
-        .map_err(|e| Invalid::Malformed(format!("`{text}` is not a valid region name: {e}")))
+    Region::parse(text).map_err(|e| Invalid(format!("`{text}` is not a valid region name: {e}")))
 }
 
 /// Parses a value that is stored as a string, such as an enum variant.
@@ -160,7 +151,7 @@ fn parse_field<W: std::str::FromStr<Err: std::fmt::Display>>(text: &str) -> Resu
 
 /// Unwraps a mandatory field.
 fn required<T>(value: Option<T>, field_name: &str) -> Result<T, Invalid> {
-    value.ok_or_else(|| Invalid::Malformed(format!("it has no {field_name}")))
+    value.ok_or_else(|| Invalid(format!("it has no {field_name}")))
 }
 
 fn ids<I>(list: &[Bytes], make: fn([u8; 16]) -> I) -> Result<Vec<I>, Invalid> {

@@ -182,6 +182,13 @@ fn an_invalid_expression_gets_a_one_line_error() {
 }
 
 #[test]
+fn a_stored_schedule_keeps_the_name_of_an_unknown_zone_and_uses_utc() {
+    let stored = Cron::from_stored("0 2 * * *", "Europe/Nowhere").unwrap();
+    assert_eq!(stored.time_zone(), "Europe/Nowhere");
+    assert_eq!(stored.times_after(Time::EPOCH, 1), [Time::from_secs(7200)]);
+}
+
+#[test]
 fn an_invalid_zone_and_expression_are_both_reported() {
     let wrong = |expression: &str, zone: &str| {
         let known = vigilmon_model::monitor::draft::Known::default();

@@ -125,9 +125,11 @@ async fn check_configuration(ctx: &Operator) -> Result<Vec<Finding>> {
     let (dead, dead_reports) = deliveries::dead(ctx, &routing).await;
     let scope = scope(ctx);
     let mut opsgenie = alerting::opsgenie(ctx);
+    let mut unknown_zones = alerting::unknown_zones(ctx);
     for project in &others {
         let viewer = Viewer::clone(ctx).in_project(project.name.as_str());
         opsgenie.extend(viewer.iter().flat_map(alerting::opsgenie));
+        unknown_zones.extend(viewer.iter().flat_map(alerting::unknown_zones));
     }
     let mut findings = Vec::new();
     {
@@ -147,7 +149,7 @@ async fn check_configuration(ctx: &Operator) -> Result<Vec<Finding>> {
         findings.extend(alerting::links(&directory, ctx.public_url()));
         findings.extend(alerting::status_pages(&directory));
         findings.extend(alerting::routes(&directory));
-        findings.extend(alerting::objectives(&directory));
+        findings.extend(limited("alarms", unknown_zones));
         findings.extend(alerting::system_route(&routing, &directory));
     }
     findings.extend(alerting::alarms(&configuration, &routing, now));

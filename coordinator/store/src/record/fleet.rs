@@ -127,8 +127,7 @@ impl Stored for ApiTokenRecord {
         Ok(Self {
             id: id(&m.id, TokenId::from_bytes)?,
             digest: digest(&m.digest)?,
-            role: role
-                .ok_or_else(|| Invalid::Malformed(format!("`{}` is not a valid role", m.role)))?,
+            role: role.ok_or_else(|| Invalid(format!("`{}` is not a valid role", m.role)))?,
             project: m.project,
             label: m.label,
             created_by: m.created_by,

@@ -78,10 +78,13 @@ impl Stored for Heartbeat {
 /// Does not apply the rules for new input, which may have become stricter since the heartbeat was saved.
 fn spec(m: pb::Heartbeat) -> Result<HeartbeatSpec, Invalid> {
     let resource = format_args!("heartbeat `{}`", m.name);
-    let malformed = |error| Invalid::Malformed(format!("{resource}: {error}"));
+    let malformed = |error| Invalid(format!("{resource}: {error}"));
     let schedule = match m.every_ms {
         Some(millis) => Schedule::Every(period(millis).map_err(malformed)?),
-        None => Schedule::Cron(zone::cron(&m.cron, &m.time_zone, resource)?),
+        None => {
+            zone::warn_if_unknown(&m.time_zone, resource);
+            Schedule::Cron(zone::cron(&m.cron, &m.time_zone, resource)?)
+        }
     };
     let mut spec = HeartbeatSpec::new(name(&m.name)?, schedule);
     spec.grace = Duration::from_millis(m.grace_ms);

@@ -144,9 +144,8 @@ impl Stored for DeliveryRecord {
             attempt: m.attempt,
             at: time(m.at_ms),
             took: Duration::from_micros(m.took_us),
-            result: result.ok_or_else(|| {
-                Invalid::Malformed(format!("`{}` is not a valid delivery result", m.result))
-            })?,
+            result: result
+                .ok_or_else(|| Invalid(format!("`{}` is not a valid delivery result", m.result)))?,
             detail: m.detail,
             subject: m.subject,
             message: m.message.map(kept_from_message).transpose()?,

@@ -229,8 +229,7 @@ pub(super) fn reason(m: pb::Reason) -> Result<Reason, Invalid> {
 }
 
 pub(super) fn status(code: u32) -> Result<u16, Invalid> {
-    u16::try_from(code)
-        .map_err(|_| Invalid::Malformed(format!("{code} is not a valid status code")))
+    u16::try_from(code).map_err(|_| Invalid(format!("{code} is not a valid status code")))
 }
 
 fn transition_message(t: &Transition) -> pb::Transition {
@@ -393,7 +392,7 @@ fn outcome(text: &str) -> Result<OutcomeKind, Invalid> {
     use OutcomeKind::{Degraded, Down, Inconclusive, Up};
     let known = [Up, Degraded, Down, Inconclusive];
     let found = known.into_iter().find(|o| o.as_str() == text);
-    found.ok_or_else(|| Invalid::Malformed(format!("`{text}` is not a valid outcome")))
+    found.ok_or_else(|| Invalid(format!("`{text}` is not a valid outcome")))
 }
 
 fn scheduled_message(row: &ScheduledRow) -> pb::ScheduledRow {

@@ -69,7 +69,7 @@ pub(super) fn encode(monitor: &Monitor, seal: &dyn Seal) -> Vec<u8> {
 
 pub(super) fn decode(bytes: &[u8], seal: &dyn Seal) -> Result<Monitor, Invalid> {
     let m: pb::Monitor = unframe(bytes)?;
-    let of = |e: &dyn std::fmt::Display| Invalid::Malformed(format!("monitor `{}`: {e}", m.name));
+    let of = |e: &dyn std::fmt::Display| Invalid(format!("monitor `{}`: {e}", m.name));
     let spec = seal.open(&m.sealed_spec).map_err(|e| of(&e))?;
     let spec = unframe(&spec).and_then(|spec| read_spec(&m.name, spec));
     Ok(Monitor {
@@ -86,8 +86,7 @@ pub(super) fn decode(bytes: &[u8], seal: &dyn Seal) -> Result<Monitor, Invalid> 
 /// Does not apply the rules for new input, which may have become stricter since the monitor was saved.
 fn read_spec(name: &str, m: pb::Spec) -> Result<MonitorSpec, Invalid> {
     let kind = m.kind.map_or(Ok(None), |kind| kind_from_wire(&kind.into()));
-    let kind =
-        kind.map_err(|problems| Invalid::Malformed(problems.to_string().replace('\n', "; ")))?;
+    let kind = kind.map_err(|problems| Invalid(problems.to_string().replace('\n', "; ")))?;
     let kind = required(kind, "type that this version supports")?;
     let regions = m
         .regions

@@ -67,7 +67,7 @@ impl Stored for Ping {
                 1 => Method::Head,
                 2 => Method::Post,
                 3 => Method::Put,
-                other => return Err(Invalid::Malformed(format!("{other} is not a valid method"))),
+                other => return Err(Invalid(format!("{other} is not a valid method"))),
             },
             from: address(&m.from)?,
             agent: m.agent.into(),
@@ -109,7 +109,7 @@ pub(super) fn signal(code: u32) -> Result<Signal, Invalid> {
         exit => {
             let code = u8::try_from(exit - EXIT);
             code.map(Signal::Exit)
-                .map_err(|_| Invalid::Malformed(format!("{exit} is not a valid signal")))
+                .map_err(|_| Invalid(format!("{exit} is not a valid signal")))
         }
     }
 }

@@ -242,7 +242,7 @@ impl<'a, T: Copy> Column<'a, T> {
             Ok(Self(values))
         } else {
             let len = values.len();
-            Err(Invalid::Malformed(format!(
+            Err(Invalid(format!(
                 "a result column has length {len}, expected {count}"
             )))
         }
@@ -391,7 +391,7 @@ fn outcome(code: u32, because: Option<pb::Reason>) -> Result<Outcome, Invalid> {
         1 => Ok(Outcome::Degraded(because()?)),
         2 => Ok(Outcome::Down(because()?)),
         3 => Ok(Outcome::Inconclusive(because()?)),
-        _ => Err(Invalid::Malformed(format!("{code} is not a valid outcome"))),
+        _ => Err(Invalid(format!("{code} is not a valid outcome"))),
     }
 }
 
@@ -410,7 +410,7 @@ fn outcome_kind(code: u32) -> Result<OutcomeKind, Invalid> {
         1 => Ok(OutcomeKind::Degraded),
         2 => Ok(OutcomeKind::Down),
         3 => Ok(OutcomeKind::Inconclusive),
-        _ => Err(Invalid::Malformed(format!("{code} is not a valid outcome"))),
+        _ => Err(Invalid(format!("{code} is not a valid outcome"))),
     }
 }
 

@@ -61,14 +61,12 @@ impl Stored for Silence {
             (None, Some(name)) => format!("silence `{name}`"),
             (None, None) => format!("silence {silence}"),
         };
+        zone::warn_if_unknown(&m.time_zone, &resource);
         let schedule = match m.cron.as_str() {
-            "" => {
-                zone::warn_if_unknown(&m.time_zone, &resource);
-                Schedule::Once(Window {
-                    starts_at: from,
-                    ends_at: from + span,
-                })
-            }
+            "" => Schedule::Once(Window {
+                starts_at: from,
+                ends_at: from + span,
+            }),
             cron => Schedule::Repeated {
                 cron: zone::cron(cron, &m.time_zone, &resource)?,
                 from,

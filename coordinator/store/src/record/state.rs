@@ -630,13 +630,10 @@ pub(crate) fn read_number(value: &[u8]) -> Result<u64, StoreError> {
 }
 
 pub(super) fn unreadable(record: &'static str, cause: &Invalid) -> StoreError {
-    match cause.clone() {
-        Invalid::Malformed(cause) => StoreError::Unreadable {
-            store: "state",
-            record,
-            cause,
-        },
-        Invalid::TimeZone(error) => StoreError::TimeZone(error),
+    StoreError::Unreadable {
+        store: "state",
+        record,
+        cause: cause.to_string(),
     }
 }
 

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use tempfile::TempDir;
-use vigilmon_tests::up::{Options, Up, launch_in};
+use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{programs, wait};
 
 use crate::cli::edits::run;
@@ -58,44 +58,48 @@ fn with_host_only_zone(command: &str) -> Up {
 }
 
 #[test]
-fn a_schedule_in_an_unknown_zone_is_identified_in_the_error() {
+fn a_resource_in_an_unknown_zone_uses_utc_with_warnings() {
     for (command, resource) in [
-        ("heartbeat add job --cron @daily", "heartbeat `job`"),
+        ("heartbeat add team --cron @daily", "heartbeat `team`"),
         (
-            "maintenance add patches --cron @daily --for 1h",
-            "maintenance window `patches`",
+            "maintenance add team --cron @daily --for 1h",
+            "maintenance window `team`",
+        ),
+        (
+            "channel add team --ntfy http://127.0.0.1:9/team",
+            "channel `team`",
         ),
     ] {
-        let up = with_host_only_zone(command);
-        let mut process = launch_in(up.folder(), &Options::new());
-        assert!(!process.wait(crate::fixture::WAIT_TIMEOUT).success());
-        let log = process.log();
+        let mut up = with_host_only_zone(command);
+        up.start_again(&Options::new());
+        let log = up.process().log();
         assert!(
-            log.contains(&format!("{resource} uses the time zone `Office`")),
+            log.lines()
+                .any(|it| it.contains(resource) && it.contains("Office")),
             "{log}"
         );
+        let cli = up.cli();
+        let findings = cli.run(&["doctor", "-o", "json"]).out;
         assert!(
-            log.contains("TZDIR") && !log.contains("secret.key"),
-            "{log}"
+            findings.contains("team uses UTC, because the time zone `Office`"),
+            "{findings}"
         );
+        assert!(cli.ok(&["export"]).contains("tz: Office"));
     }
 }
 
 #[test]
-fn a_channel_in_an_unknown_zone_causes_warnings() {
-    let mut up = with_host_only_zone("channel add team --ntfy http://127.0.0.1:9/team");
+fn a_heartbeat_keeps_its_unknown_zone_in_an_edit_and_in_an_unchanged_file() {
+    let mut up = with_host_only_zone("heartbeat add job --cron @daily");
     up.start_again(&Options::new());
-    let log = up.process().log();
-    assert!(
-        log.lines()
-            .any(|it| it.contains("channel `team`") && it.contains("Office")),
-        "{log}"
-    );
-    let findings = up.cli().run(&["doctor", "-o", "json"]).out;
-    assert!(
-        findings.contains("team uses UTC, because the time zone `Office`"),
-        "{findings}"
-    );
+    let cli = up.cli();
+    run(&cli, "heartbeat edit job --grace 2h", 0);
+    let (file, export) = (up.folder().join("all.yaml"), cli.ok(&["export"]));
+    assert!(export.contains("tz: Office"), "{export}");
+    fs::write(&file, export).unwrap();
+    let applied = cli.ok(&["apply", "-f", file.to_str().unwrap()]);
+    assert!(applied.contains("no changes"), "{applied}");
+    run(&cli, "heartbeat add other --cron @daily --tz Office", 1);
 }
 
 /// Fails `socket` as a kernel that was booted with `ipv6.disable=1` does.

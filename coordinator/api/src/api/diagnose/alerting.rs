@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use url::{Host, Url};
 use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::heartbeat::Schedule;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::name::Name;
@@ -12,7 +13,6 @@ use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{OutboxEntry, RowState};
 use vigilmon_common::notify::service::jira::{JIRA, OPSGENIE_END, uses_opsgenie};
 use vigilmon_common::notify::unheard::{Unrouted, by_severity};
-use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::notify::{rotation_gaps, shift_gaps};
 use vigilmon_common::plural::counted;
 use vigilmon_common::rotation::Overrides;
@@ -77,9 +77,6 @@ pub(super) fn channels(
         let remedy = format!("fix the cause, then enable it with `vigilmon channel edit {name}`");
         Some(finding("channels", FindingLevel::Fail, text, &remedy))
     });
-    let unknown_zones = all
-        .values()
-        .filter_map(|it| unknown_zone("channels", "channel", &it.name, &it.time_zone));
     let failed = outbox
         .iter()
         .filter(|entry| entry.state == RowState::Pending && entry.first_failed_at.is_some());
@@ -101,7 +98,6 @@ pub(super) fn channels(
         missing
             .into_iter()
             .chain(disabled)
-            .chain(unknown_zones)
             .chain(failing)
             .chain(dead.into_values())
             .chain(blocked)
@@ -110,16 +106,21 @@ pub(super) fn channels(
     )
 }
 
-/// Warns about the channels of a project that depend on Opsgenie's API.
-pub(super) fn opsgenie(ctx: &Viewer) -> Vec<Finding> {
+/// The suffix of an object's name and the CLI flag that identify a project other than `default`.
+fn project_scope(ctx: &Viewer) -> (String, String) {
     let project = ctx.project_settings();
-    let (scope, flag) = match project.id.is_default() {
+    match project.id.is_default() {
         true => Default::default(),
         false => (
             format!(" (project {})", project.name),
             format!(" --project {}", project.name),
         ),
-    };
+    }
+}
+
+/// Warns about the channels of a project that depend on Opsgenie's API.
+pub(super) fn opsgenie(ctx: &Viewer) -> Vec<Finding> {
+    let (scope, flag) = project_scope(ctx);
     let directory = ctx.directory();
     let all = directory.channels().values();
     let names: BTreeSet<&Name> = all
@@ -141,19 +142,47 @@ pub(super) fn opsgenie(ctx: &Viewer) -> Vec<Finding> {
     names.into_iter().map(warning).collect()
 }
 
-/// Warns about the objectives whose months do not start at the configured time.
-pub(super) fn objectives(directory: &Directory) -> impl Iterator<Item = Finding> {
-    let all = directory.objectives().values();
-    all.filter_map(|it| unknown_zone("reports", "objective", &it.name, &it.zone))
-}
-
-fn unknown_zone(check: &str, command: &str, name: &Name, zone: &Zone) -> Option<Finding> {
-    let zone = zone.name().filter(|it| zones::get(it).is_none())?;
-    let text = format!("{name} uses UTC, because the time zone `{zone}` is unknown");
-    let name = shell_word(name.as_str());
-    let remedy =
-        format!("update the tzdata package, or run `vigilmon {command} edit {name} --tz ZONE`");
-    Some(finding(check, FindingLevel::Warn, text, &remedy))
+/// Warns about the objects of a project whose stored time zone this host lacks.
+pub(super) fn unknown_zones(ctx: &Viewer) -> Vec<Finding> {
+    let (scope, flag) = project_scope(ctx);
+    let mut found = Vec::new();
+    let mut inspect = |check: &str, command: &str, name: &str, zone: Option<&str>| {
+        let Some(zone) = zone.filter(|it| zones::get(it).is_none()) else {
+            return;
+        };
+        let text = format!("{name}{scope} uses UTC, because the time zone `{zone}` is unknown");
+        let remedy = format!(
+            "update the tzdata package and restart the coordinator, or run \
+             `vigilmon{flag} {command} edit {} --tz ZONE`",
+            shell_word(name)
+        );
+        found.push(finding(check, FindingLevel::Warn, text, &remedy));
+    };
+    let directory = ctx.directory();
+    for it in directory.channels().values() {
+        inspect("channels", "channel", it.name.as_str(), it.time_zone.name());
+    }
+    for it in directory.objectives().values() {
+        inspect("reports", "objective", it.name.as_str(), it.zone.name());
+    }
+    for it in directory.heartbeats() {
+        if let Schedule::Cron(cron) = &it.spec.schedule {
+            inspect(
+                "alarms",
+                "heartbeat",
+                it.spec.name.as_str(),
+                Some(cron.time_zone()),
+            );
+        }
+    }
+    for it in directory.silences() {
+        if let silence::Schedule::Repeated { cron, .. } = &it.schedule
+            && !it.is_over(ctx.now())
+        {
+            inspect("silences", it.kind(), &it.name(), Some(cron.time_zone()));
+        }
+    }
+    found
 }
 
 /// Warns about a loopback public URL, because people read notifications on other devices.

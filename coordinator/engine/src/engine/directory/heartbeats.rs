@@ -209,11 +209,14 @@ impl Directory {
         former: Option<&Heartbeat>,
     ) -> Result<HeartbeatSpec, Problems> {
         let channels = self.channel_names();
-        let checked = draft.check(&Known {
-            channels: Some(&channels),
-            dependencies: Some(self.dependency_scope(former.map(|former| former.id))),
-            ..Known::default()
-        });
+        let checked = draft.check_over(
+            former.map(|it| &it.spec),
+            &Known {
+                channels: Some(&channels),
+                dependencies: Some(self.dependency_scope(former.map(|former| former.id))),
+                ..Known::default()
+            },
+        );
         let Some(taken) = self.slug_problem(draft, former) else {
             return checked;
         };

@@ -200,9 +200,10 @@ impl Planner<'_> {
         for (index, draft) in desired.heartbeats.iter().enumerate() {
             let path = format!("heartbeats[{index}]");
             self.claim_name(Object::Heartbeat, &path, draft.name.as_deref(), seen);
-            match draft.check(known) {
+            let name = draft.name.as_deref().and_then(|it| Name::parse(it).ok());
+            let stored = name.and_then(|name| existing.get(&name));
+            match draft.check_over(stored.map(|it| &it.spec), known) {
                 Ok(mut spec) => {
-                    let stored = existing.get(&spec.name);
                     if let (Some(stored), None) = (stored, &draft.depends_on) {
                         spec.depends_on.clone_from(&stored.spec.depends_on);
                     }
