@@ -48,6 +48,7 @@ const CORE_MAY_USE: &[&str] = &[
     "serde",
     "serde_json",
     "serde_json_path",
+    "serde_json_path_macros",
     "sha2",
     "strsim",
     "thiserror",

@@ -9,6 +9,7 @@ mod compare;
 mod diagnosis;
 pub(super) mod document;
 mod evaluate;
+mod functions;
 mod number;
 
 use std::fmt;
@@ -256,7 +257,7 @@ impl JsonAssertion {
 
     /// The first node that the path selects.
     pub(crate) fn first<'a>(&self, document: &'a Value) -> Option<&'a Value> {
-        self.path.query(document).first()
+        functions::select(&self.path, document).first().copied()
     }
 
     pub(crate) const fn op(&self) -> JsonOp {

@@ -51,7 +51,7 @@ pub(super) fn check(path: &str) -> Result<(), Refused> {
     scanner.check_cost(path)
 }
 
-/// Whether a filter may call `match` or `search`, which compile their expression for each node.
+/// Whether a filter may call `match` or `search`, whose expression can differ for each node.
 pub(super) fn compiles_patterns(path: &str) -> bool {
     let mut callees = path.match_indices('(').map(|(at, _)| path[..at].trim_end());
     callees.any(|it| it.ends_with("match") || it.ends_with("search"))

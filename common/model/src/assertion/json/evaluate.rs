@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::compare::{self, Mismatch, Operand};
+use super::functions::select;
 use super::number::Decimal;
 use super::{JsonAssertion, JsonOp, cut_masked};
 use crate::assertion::white_space::step;
@@ -23,7 +24,7 @@ pub(crate) struct Violation {
 impl JsonAssertion {
     /// Evaluates the assertion against a document, and describes a failure with `secrets` masked.
     pub(crate) fn violation(&self, document: &Value, secrets: &SentSecrets) -> Option<Violation> {
-        let nodes = self.path.query(document).all();
+        let nodes = select(&self.path, document);
         if nodes.is_empty() && self.op != JsonOp::Missing {
             return Some(Violation {
                 text: "path not found".to_owned(),
