@@ -3,6 +3,7 @@
 //! The engine computes the figures, and [`crate::notify`] renders and delivers the result.
 
 mod entry;
+mod only;
 mod schedule;
 mod settings;
 mod summary;
@@ -10,6 +11,7 @@ mod warnings;
 
 pub use entry::outbox_entry;
 pub use jiff::civil::Date;
+pub use only::MissingChoice;
 pub use schedule::{Period, Schedule, Step};
 pub(crate) use settings::check_selector;
 pub use settings::*;

@@ -49,35 +49,18 @@ fn exposure(
     before: Option<&ReportSettings>,
     after: Option<&ReportSettings>,
 ) -> Option<&'static str> {
-    let was_only = before.is_some_and(|it| it.only);
-    match after {
-        None => was_only.then_some(
-            "without its report, this channel is no longer limited to reports and can receive \
-             alerts about other monitors; to prevent that, delete the channel",
-        ),
-        Some(after) if after.only => {
-            let former = &before?.labels;
-            let is_wider = after.labels.len() < former.len();
-            is_wider.then_some(match after.labels.is_empty() {
-                true => {
-                    "the report no longer has labels, so it covers every monitor and heartbeat; \
-                     to prevent that, add a report label"
-                }
-                false => {
-                    "the report has fewer labels, so it can cover more monitors and heartbeats; \
-                     check the remaining labels"
-                }
-            })
+    let (before, after) = (before?, after?);
+    let is_wider = after.only && after.labels.len() < before.labels.len();
+    is_wider.then_some(match after.labels.is_empty() {
+        true => {
+            "the report no longer has labels, so it covers every monitor and heartbeat; to prevent \
+             that, add a report label"
         }
-        Some(_) if was_only => Some(
-            "this channel is no longer limited to reports, so it can receive alerts about other \
-             monitors; to prevent that, enable \"Reports only\" (--report-only)",
-        ),
-        Some(after) => (!after.labels.is_empty()).then_some(
-            "this channel has report labels but is not limited to reports, so it can receive \
-             alerts about other monitors; to prevent that, enable \"Reports only\" (--report-only)",
-        ),
-    }
+        false => {
+            "the report has fewer labels, so it can cover more monitors and heartbeats; check the \
+             remaining labels"
+        }
+    })
 }
 
 fn unmatched<'a>(
@@ -111,13 +94,6 @@ mod tests {
         let (all, only) = (report(true, &[]), report(true, &["a"]));
         let narrow = report(true, &["a", "b"]);
         for (before, after, expected) in [
-            (None, Some(&labeled), "\"Reports only\" (--report-only)"),
-            (
-                Some(&only),
-                Some(&plain),
-                "\"Reports only\" (--report-only)",
-            ),
-            (Some(&only), None, "delete the channel"),
             (Some(&only), Some(&all), "add a report label"),
             (Some(&narrow), Some(&only), "check the remaining labels"),
         ] {
@@ -127,7 +103,8 @@ mod tests {
         for (before, after) in [
             (None, Some(&plain)),
             (None, Some(&all)),
-            (Some(&labeled), None),
+            (None, Some(&labeled)),
+            (Some(&labeled), Some(&plain)),
             (Some(&only), Some(&only)),
             (Some(&only), Some(&narrow)),
         ] {

@@ -214,7 +214,10 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
             let count = (field.get)(message)?;
             (count.to_string() != default).then_some(Document::Number(*count))
         }
-        ValueType::Truth(field) => (field.get)(message)?.then_some(Document::Bool(true)),
+        ValueType::Truth(field) => {
+            let boolean = *(field.get)(message)?;
+            (!key.omits(boolean, message)).then_some(Document::Bool(boolean))
+        }
         // An empty name only marks a list as cleared.
         ValueType::Names(field) => list((field.get)(message)?.iter().filter(|it| !it.is_empty())),
         ValueType::Texts(field) | ValueType::Regions(field) | ValueType::Events(field) => {

@@ -78,12 +78,13 @@ pub fn report_to_wire(settings: &ReportSettings) -> v1::ChannelReport {
         at: settings.at_text(),
         labels: settings.labels.clone().into_iter().collect(),
         target: target.unwrap_or_default(),
-        only: settings.only,
+        only: Some(settings.only),
         next_time: None,
     }
 }
 
 /// Validates the report of a request. An absent or invalid one keeps the stored report.
+/// [`ReportUpdate::resolve_only`] completes the result.
 pub fn report_from_wire(wire: Option<v1::ChannelReport>, problems: &mut Problems) -> ReportUpdate {
     let Some(wire) = wire else {
         return ReportUpdate::Keep;
@@ -100,7 +101,7 @@ pub fn report_from_wire(wire: Option<v1::ChannelReport>, problems: &mut Problems
         at: wire.at,
         labels: wire.labels.into_iter().collect(),
         target: wire.target,
-        only: wire.only,
+        only: wire.only.unwrap_or_default(),
     };
     match draft.check() {
         Ok(settings) => ReportUpdate::Set(settings),

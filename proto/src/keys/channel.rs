@@ -10,6 +10,7 @@ use super::ValueType::{
     Duration, Kind, Labels, Map, Name, Names, RequestHeaders, Secret, SecretBody, Text, Texts,
     TimeZone, Truth, Word,
 };
+use super::text::NO_DEFAULT;
 use super::{Case, Field, Key, OneOf, Table, Words, key, name};
 
 macro_rules! kind {
@@ -25,8 +26,13 @@ macro_rules! report {
     ($name:ident) => {
         Field::<v1::Channel, _> {
             path: concat!("report.", stringify!($name)),
-            get: |channel| channel.report.as_ref().map(|it| &it.$name),
-            set: |channel, value| channel.report.get_or_insert_default().$name = value,
+            get: |channel| {
+                channel
+                    .report
+                    .as_ref()
+                    .and_then(|it| Option::from(&it.$name))
+            },
+            set: |channel, value| channel.report.get_or_insert_default().$name = value.into(),
         }
     };
 }
@@ -170,7 +176,8 @@ pub static REPORT: Table<v1::Channel> = Table {
             .flag("--report-label <K=V>").heading("Uptime report"),
         key("target", Text(report!(target)), "Uptime target, such as 99.9")
             .flag("--report-target <PERCENT>").allow_hyphen().heading("Uptime report"),
-        key("only", Truth(report!(only)), "Send no alerts, except as a fallback or if a route or monitor lists the channel")
+        key("only", Truth(report!(only)), "Send no alerts, except as a fallback or if a route or monitor lists the channel; required with labels")
+            .default(|it| if it.report.as_ref().is_some_and(|it| !it.labels.is_empty()) { NO_DEFAULT } else { "" })
             .flag("--report-only <BOOL>").heading("Uptime report"),
     ],
     one_of: None,

@@ -11,6 +11,9 @@ use super::check::multistep::describe;
 use super::{Field, Key, Syntax, ValueType, Words};
 use crate::{convert, v1};
 
+/// The default of a boolean that must be specified, so that `false` is not omitted.
+pub(super) const NO_DEFAULT: &str = "none";
+
 /// A parse error for a key's value.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Unreadable {
@@ -118,6 +121,12 @@ pub fn step(text: &str) -> Result<v1::RouteStep, Unreadable> {
 }
 
 impl<M: 'static> Key<M> {
+    /// Whether exports and forms omit this value of a boolean key.
+    #[must_use]
+    pub fn omits(&self, boolean: bool, message: &M) -> bool {
+        !boolean && (self.default)(message) != NO_DEFAULT
+    }
+
     /// Formats the key's value in `message` as [`Self::read`] accepts it: one string per list
     /// element, and none if the key is unset.
     #[must_use]
@@ -152,7 +161,7 @@ impl<M: 'static> Key<M> {
             }
             ValueType::Count(field) => (field.get)(message).map(|count| vec![count.to_string()]),
             ValueType::Truth(field) => (field.get)(message)
-                .filter(|boolean| **boolean)
+                .filter(|boolean| !self.omits(**boolean, message))
                 .map(|boolean| vec![boolean.to_string()]),
             ValueType::Texts(field)
             | ValueType::Names(field)

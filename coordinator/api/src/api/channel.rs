@@ -63,7 +63,13 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
     let mask = request.update_mask.unwrap_or_default().paths;
     let former_report = report(ctx, stored.id);
     // A merged report must not undo a concurrent change, which could clear `only`.
-    let is_merged = mask.iter().any(|path| path.starts_with("report."));
+    let is_merged = match mask.is_empty() {
+        true => request
+            .channel
+            .as_ref()
+            .is_some_and(|it| it.report.is_some()),
+        false => mask.iter().any(|path| path.starts_with("report")),
+    };
     let version = version.or(is_merged.then_some(stored.version));
     let valid = validate(ctx, request.channel, &mask, Some(&stored)).await?;
     let id = stored.id.to_string();
@@ -207,7 +213,11 @@ async fn validate(
         Some(it) => it.every() != v1::ReportFrequency::Off,
         None => stored_report.is_some(),
     };
-    let report = report_from_wire(requested, &mut problems);
+    let only = requested.as_ref().and_then(|it| it.only);
+    let mut report = report_from_wire(requested, &mut problems);
+    if let Some(choice) = report.resolve_only(only, stored_report.as_ref()) {
+        choice.reject(&mut problems);
+    }
     let sets_kind = sets("kind", input.kind.is_some());
     let is_rotation = match sets_kind {
         true => matches!(input.kind, Some(v1::channel::Kind::Rotation(_))),
@@ -270,7 +280,11 @@ fn masked_report(
     let input = input.unwrap_or_default();
     let mut merged = None;
     for field in mask.iter().filter_map(|path| path.strip_prefix("report.")) {
-        let report = merged.get_or_insert_with(|| stored.map(report_to_wire).unwrap_or_default());
+        let report = merged.get_or_insert_with(|| v1::ChannelReport {
+            // The stored value must not count as the caller's choice.
+            only: None,
+            ..stored.map(report_to_wire).unwrap_or_default()
+        });
         match field {
             "every" => report.every = input.every,
             "at" => report.at.clone_from(&input.at),
@@ -287,7 +301,7 @@ fn masked_report(
 /// Rejects a report that is off but has settings. The user may rely on `only`.
 pub(super) fn reject_unused_settings(report: Option<&v1::ChannelReport>, problems: &mut Problems) {
     let off = report.filter(|it| it.every() == v1::ReportFrequency::Off);
-    if off.is_some_and(|it| it.only || !it.labels.is_empty() || !it.target.is_empty()) {
+    if off.is_some_and(|it| it.only() || !it.labels.is_empty() || !it.target.is_empty()) {
         problems.add(
             "report.every",
             "is off, so the other report settings would have no effect",

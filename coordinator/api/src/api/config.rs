@@ -13,7 +13,7 @@ use vigilmon_common::fleet::coverage::quorum_warning;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::{MonitorDraft, MonitorSpec, MovedSecrets};
 use vigilmon_common::name::{Name, Region};
-use vigilmon_common::notify::channel::ChannelKind;
+use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::gaps::filtered_webhooks_warning;
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::objective::{Objective, Relabeling};
@@ -21,6 +21,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
 use vigilmon_common::removal::Cause;
+use vigilmon_common::report::{MissingChoice, ReportUpdate, check_channel_type};
 use vigilmon_common::rotation::handoff_warning;
 use vigilmon_common::status_page::PasswordHash;
 use vigilmon_engine::engine::{
@@ -415,6 +416,7 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
             problems: Problems::none(),
             generated_secrets: Vec::new(),
             moved: BTreeMap::new(),
+            notes: Vec::new(),
             extras,
             not_restored: NotRestored::default(),
         };
@@ -424,6 +426,7 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
             mut problems,
             generated_secrets,
             moved,
+            notes,
             mut extras,
             not_restored,
             ..
@@ -456,6 +459,7 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
                 save.now.private |= private.contains(&save.now.region);
             }
             let after = current.with(plan);
+            plan.notes.extend(notes);
             plan.notes
                 .extend(restore::notes(&ctx, &extras, not_restored, &after));
             plan.notes.extend(self::objectives::notes(
@@ -491,6 +495,7 @@ struct Converter<'a> {
     problems: Problems,
     generated_secrets: Vec<v1::MadeSecret>,
     moved: BTreeMap<Name, MovedSecrets>,
+    notes: Vec<String>,
     extras: PlanExtras,
     not_restored: NotRestored,
 }
@@ -513,15 +518,11 @@ impl Converter<'_> {
             ..DesiredConfiguration::default()
         };
         let current = self.current;
-        let stored_kinds: BTreeMap<&Name, &ChannelKind> = current
-            .channels
-            .values()
-            .map(|it| (&it.name, &it.kind))
-            .collect();
+        let stored_channels: BTreeMap<&Name, &Channel> =
+            current.channels.values().map(|it| (&it.name, it)).collect();
         for (index, mut channel) in wire.channels.into_iter().enumerate() {
             let (path, mut nested) = (format!("channels[{index}]"), Problems::none());
-            super::channel::reject_unused_settings(channel.report.as_ref(), &mut nested);
-            let report = report_from_wire(channel.report.take(), &mut nested);
+            let report = channel.report.take();
             let name = Name::parse(&channel.name).ok();
             if let Some(v1::channel::Kind::Rotation(settings)) = &channel.kind {
                 let draft = rotation_from_wire(settings, &mut nested);
@@ -533,8 +534,9 @@ impl Converter<'_> {
             desired.notify_shifts.extend(notify_shifts);
             let stored = name
                 .as_ref()
-                .and_then(|name| stored_kinds.get(name).copied());
-            let channel = self.channel(&path, channel, stored);
+                .and_then(|name| stored_channels.get(name).copied());
+            let channel = self.channel(&path, channel, stored.map(|it| &it.kind));
+            let report = self.report(report, &channel, stored, &mut nested);
             self.problems.extend_below(&path, nested);
             desired.reports.extend(name.map(|name| (name, report)));
             desired.channels.push(channel);
@@ -660,6 +662,35 @@ impl Converter<'_> {
             }
         }
         private
+    }
+
+    fn report(
+        &mut self,
+        input: Option<v1::ChannelReport>,
+        channel: &WantedChannel,
+        stored: Option<&Channel>,
+        problems: &mut Problems,
+    ) -> ReportUpdate {
+        super::channel::reject_unused_settings(input.as_ref(), problems);
+        let only = input.as_ref().and_then(|it| it.only);
+        let mut update = report_from_wire(input, problems);
+        let former = stored.and_then(|it| self.current.reports.get(&it.id));
+        let Some(choice) = update.resolve_only(only, former) else {
+            return update;
+        };
+        // A rotation has no `kind` yet.
+        let can_keep_report = channel
+            .kind
+            .as_ref()
+            .is_some_and(|it| check_channel_type(it).is_ok());
+        if stored.is_some() && (can_keep_report || choice != MissingChoice::Removal) {
+            let warning = update.proceed_without(choice);
+            self.notes
+                .extend(warning.map(|it| format!("channel {}: {it}", channel.name)));
+        } else {
+            choice.reject(problems);
+        }
+        update
     }
 
     fn channel(

@@ -52,6 +52,7 @@ pub(super) const PHRASES: &[(&str, &str)] = &[
     ("--at 22:00", "22:00"),
     ("--overlap 0s", "`\"overlap_seconds\": 0`"),
     ("remove it with --force", "add `?force=true` to remove it"),
+    ("`--report-only=false`", "`report.only` to false"),
     ("--force", "`\"force\": true`"),
     ("--for", "`duration_seconds`"),
     ("--at", "`at`"),

@@ -261,7 +261,9 @@ pub(crate) async fn apply_at_start(
 ) -> Result<Vec<String>, Failure> {
     let (plan, request) = planned(read, None, client).await?;
     if plan.steps.is_empty() {
-        return Ok(ChangeReport::planned(&plan).lines());
+        let report = ChangeReport::planned(&plan);
+        report.warn();
+        return Ok(report.lines());
     }
     let applied = apply_plan(client, request, plan.etag).await?;
     hint_urls(&applied);

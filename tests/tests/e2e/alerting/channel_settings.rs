@@ -81,11 +81,9 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
         rejected.contains("`25:00`") && rejected.contains("`NaN`"),
         "{rejected}"
     );
-    let exposed = "can receive alerts about other monitors";
     let added = run(&format!(
-        "{add} --report-at 7:30 --report-label customer=acme"
+        "{add} --report-at 7:30 --report-label customer=acme --report-only=false"
     ));
-    assert!(added.err.contains(exposed), "{}", added.err);
     let unmatched = "no monitor or heartbeat matches customer=acme";
     assert!(added.err.contains(unmatched), "{}", added.err);
     assert!(added.out.contains("report: monthly at 07:30 UTC, next 2"));
@@ -95,11 +93,7 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
     let unrouted = "no channel is notified about job";
     assert!(edited.err.contains(unrouted), "{}", edited.err);
     assert_eq!(run("heartbeat remove job").code, 0);
-    assert!(
-        edited.code == 0 && !edited.err.contains(exposed),
-        "{}",
-        edited.err
-    );
+    assert_eq!(edited.code, 0, "{}", edited.err);
     let paging = run("channel edit acme --pagerduty 0123456789abcdef0123456789abcdef").err;
     assert!(paging.contains("cannot receive reports"), "{paging}");
     assert_eq!(run("channel edit acme --tz Asia/Tokyo").code, 0);
@@ -194,12 +188,8 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
             .contains("enabled, monthly report only")
     );
 
-    let removed = apply(plain);
-    assert!(removed.contains("delete the channel"), "{removed}");
-    assert!(
-        removed.contains("report.every") && removed.contains("limited"),
-        "{removed}"
-    );
+    let removed = apply(&format!("{plain}  report: {{every: off, only: false}}\n"));
+    assert!(removed.contains("report.every"), "{removed}");
     assert_eq!(stored(), Value::Null);
 
     assert_eq!(
@@ -371,4 +361,97 @@ fn the_alive_url_uses_the_ca_file_and_the_error_messages_of_channels() {
         wait::until_true(error, WAIT_TIMEOUT, || up.process().log().contains(error));
         assert!(!up.process().log().contains("hunter2"));
     }
+}
+
+#[test]
+fn a_report_with_labels_requires_a_choice_about_alerts() {
+    let up = Up::start(&Options::coordinator());
+    let cli = up.cli();
+    let run = |line: &str, code| crate::cli::edits::run(&cli, line, code);
+    let only = |name: &str| cli.json(&["channel", "show", name])["report"]["only"].clone();
+    let file = up.folder().join("all.yaml");
+    let apply = |name: &str, report: &str, code| {
+        let channel =
+            format!("name: {name}, ntfy: {{url: 'http://127.0.0.1:9/a'}}, report: {report}");
+        std::fs::write(&file, format!("channels: [{{{channel}}}]")).unwrap();
+        run(&format!("apply -f {}", file.display()), code)
+    };
+    let required = "is required for a report with labels";
+    let add = "channel add acme --ntfy http://127.0.0.1:9/a --report monthly";
+    let rejected = run(&format!("{add} --report-label a=1"), 1);
+    assert!(rejected.err.contains(required), "{rejected:?}");
+    let labeled = "{every: monthly, labels: {a: '1'}}";
+    assert!(apply("acme", labeled, 1).err.contains(required));
+
+    run(add, 0);
+    assert!(!cli.ok(&["export"]).contains("only:"));
+    let rejected = run("channel edit acme --add-report-label a=1", 1);
+    assert!(rejected.err.contains(required), "{rejected:?}");
+    let body = json!({ "report": { "labels": { "a": "1" } } });
+    assert_eq!(Rest::admin(&up).patch("/channels/acme", &body).status, 422);
+    let editor = DashboardSession::sign_in(&up, "editor");
+    let form = "/alerts/channels/acme/edit";
+    let save = |fields: &[(&str, &str)]| editor.submit_form(form, &editor.get(form), fields);
+    assert!(save(&[("report.labels", "a=1")]).body.contains(required));
+    save(&[("report.labels", "a=1"), ("report.only", "false")]);
+    assert!(
+        editor
+            .get(form)
+            .body
+            .contains("checked> Reports and alerts")
+    );
+    assert!(cli.ok(&["export"]).contains("only: false"));
+    assert!(apply("acme", labeled, 0).out.contains("no changes"));
+
+    run("channel edit acme --report-only", 0);
+    run("channel edit acme --report-label b=2", 0);
+    assert_eq!(only("acme"), true);
+    apply("acme", labeled, 0);
+    assert_eq!(only("acme"), true);
+
+    // The file may be older than an edit, so it is not rejected.
+    apply("team", "{every: monthly}", 0);
+    assert!(apply("team", labeled, 0).err.contains("set `only`"));
+    assert_eq!(only("team"), false);
+}
+
+#[test]
+fn removing_its_report_does_not_turn_a_report_channel_into_a_recipient_of_alerts() {
+    let up = Up::start(&Options::coordinator());
+    let cli = up.cli();
+    let run = |line: &str, code| crate::cli::edits::run(&cli, line, code);
+    let report = || cli.json(&["channel", "show", "acme"])["report"].clone();
+    let file = up.folder().join("all.yaml");
+    let apply = |kind: &str, code| {
+        std::fs::write(&file, format!("channels: [{{name: acme, {kind}}}]")).unwrap();
+        run(&format!("apply -f {}", file.display()), code)
+    };
+    let (ntfy, advice) = ("ntfy: {url: 'http://127.0.0.1:9/a'}", "delete the channel");
+    apply(ntfy, 0);
+    let limited = change(&cli, "channel edit acme --report monthly --report-only");
+    assert!(
+        run("channel edit acme --report off", 1)
+            .err
+            .contains(advice)
+    );
+    let editor = DashboardSession::sign_in(&up, "editor");
+    let form = "/alerts/channels/acme/edit";
+    let rejected = editor.submit_form(form, &editor.get(form), &[("report.every", "off")]);
+    assert!(rejected.body.contains(advice));
+    let kept = apply(ntfy, 0);
+    assert!(
+        kept.out.contains("no changes") && kept.err.contains(advice),
+        "{kept:?}"
+    );
+    let pager = "pagerduty: {key: 0123456789abcdef0123456789abcdef}";
+    assert!(apply(pager, 1).err.contains(advice));
+    assert_eq!(report()["only"], true);
+
+    undo(&cli, &limited);
+    assert_eq!(report(), Value::Null);
+
+    run("channel edit acme --report monthly --report-only", 0);
+    run("channel edit acme --report-only=false", 0);
+    run("channel edit acme --report off", 0);
+    assert_eq!(report(), Value::Null);
 }

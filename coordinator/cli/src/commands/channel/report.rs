@@ -9,7 +9,7 @@ use crate::format;
 
 /// `monthly report`, or `monthly report only`.
 pub(super) fn brief(report: &v1::ChannelReport) -> String {
-    let only = if report.only { " only" } else { "" };
+    let only = if report.only() { " only" } else { "" };
     format!("{} report{only}", every(report))
 }
 
@@ -44,7 +44,7 @@ pub(super) fn to_json(report: &v1::ChannelReport) -> Value {
         "at": report.at,
         "labels": labels(report),
         "target_percent": report.target.parse::<f64>().ok(),
-        "only": report.only,
+        "only": report.only(),
         "next_at": format::time_json(report.next_time.as_ref()),
     })
 }

@@ -113,7 +113,7 @@ impl Uses {
 
     fn sentence(&self, channel: &v1::Channel) -> String {
         let mut clauses = Vec::new();
-        let is_report_only = channel.report.as_ref().is_some_and(|it| it.only);
+        let is_report_only = channel.report.as_ref().is_some_and(v1::ChannelReport::only);
         let recipient = match rotation::of(channel) {
             Some(_) => "whoever is on call",
             None => channel.name.as_str(),

@@ -167,7 +167,7 @@ enum Input {
     Password(PasswordInput),
     Select(Vec<Choice>),
     MultiSelect(Vec<Choice>),
-    Cases(Vec<Choice>),
+    Radios(Vec<Choice>),
     Checkbox(bool),
     /// The delay and channels of each escalation step.
     Steps(Vec<(String, Vec<Choice>)>),
@@ -684,6 +684,10 @@ impl<M: Default + 'static> Form<M> {
                 line(),
                 values.all(&form_values::multiline_field(path)).to_vec(),
             ),
+            Widget::Checkbox if value_source == Values::Choices => Input::Radios(choices(
+                offered(leaf.key, field_layout, lists),
+                &values.texts(path, Widget::Checkbox, leaf.key),
+            )),
             Widget::Checkbox => Input::Checkbox(scalar::truth(&line()) == Ok(true)),
             Widget::Steps => {
                 let names = lists.channels.iter();
@@ -933,7 +937,8 @@ fn without_commands(remedy: &str) -> String {
     let remedy = keys::without_clearing_note(remedy)
         .unwrap_or(remedy)
         .replace("with `vigilmon channel add`", "under Alerts > Channels")
-        .replace("with `vigilmon member invite`", "under Settings > Members");
+        .replace("with `vigilmon member invite`", "under Settings > Members")
+        .replace("set `--report-only=false`", "select “Reports and alerts”");
     keys::without_flags(&remedy)
 }
 

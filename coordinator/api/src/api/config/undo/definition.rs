@@ -126,7 +126,12 @@ impl Resolver<'_> {
                     time_zone,
                     ..
                 } = channel_to_wire(&it.channel, "", &channel_name);
-                let report = it.report_settings().map(report_to_wire);
+                // With an explicit `only`, the plan also removes the report of a limited channel.
+                let off = || v1::ChannelReport {
+                    only: Some(false),
+                    ..v1::ChannelReport::off()
+                };
+                let report = Some(it.report_settings().map_or_else(off, report_to_wire));
                 let mut wire = v1::Channel {
                     name,
                     kind,

@@ -72,8 +72,9 @@ const REPORT: &[FieldLayout] = &[
         .label_selector()
         .example("customer=acme")
         .hint("One key=value pair per line. Leave empty to report on all monitors."),
-    field_layout("report.only", "Reports only")
-        .hint("Use this for customers. The channel receives no alerts, unless a route or monitor lists it, or it is a fallback."),
+    field_layout("report.only", "Limit to reports")
+        .choices(&[("true", "Reports only"), ("false", "Reports and alerts")])
+        .hint("Required with labels. Use “Reports only” for customers. The channel then receives no alerts, unless a route or monitor lists it, or it is a fallback."),
 ];
 
 const ADVANCED: &[FieldLayout] = &[

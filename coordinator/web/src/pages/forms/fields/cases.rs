@@ -36,6 +36,6 @@ pub(super) fn selector(field_layout: &FieldLayout, values: &FormValues) -> Field
         wide: true,
         case: "",
         local_zone: false,
-        input: Input::Cases(field_layout.option_labels.iter().map(choice).collect()),
+        input: Input::Radios(field_layout.option_labels.iter().map(choice).collect()),
     }
 }

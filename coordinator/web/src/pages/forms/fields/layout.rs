@@ -208,7 +208,7 @@ impl FieldLayout {
         self
     }
 
-    /// The value and label of each option of a select element.
+    /// The value and label of each option of a select element, or of a boolean's radio buttons.
     pub(crate) const fn choices(
         mut self,
         choices: &'static [(&'static str, &'static str)],
