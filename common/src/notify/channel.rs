@@ -271,7 +271,9 @@ impl ChannelKind {
         let Self::Webhook { headers, .. } = self else {
             return Vec::new();
         };
-        let masked = headers.iter().filter(|(name, _)| is_masked_header(name));
+        let masked = headers
+            .iter()
+            .filter(|(name, value)| value.is_masked_header(name));
         masked.map(|(_, value)| value).collect()
     }
 
@@ -355,6 +357,17 @@ pub enum StoredValue {
     Plain(String),
     /// Never displayed.
     Secret(Sealed),
+}
+
+impl StoredValue {
+    /// Whether this value of a webhook's header is hidden. Earlier versions did not encrypt all of those.
+    #[must_use]
+    pub fn is_masked_header(&self, name: &str) -> bool {
+        match self {
+            Self::Plain(text) => is_masked_header(name, text),
+            Self::Secret(_) => true,
+        }
+    }
 }
 
 /// A secret encrypted with the coordinator's key; opaque here.

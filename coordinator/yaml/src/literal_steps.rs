@@ -100,6 +100,12 @@ mod tests {
     use super::*;
 
     #[test]
+    fn keep_is_a_literal_value_in_the_header_of_a_step() {
+        let parsed = LiteralSteps::parse("- header: {X-Mode: keep}");
+        assert_eq!(parsed.steps[0].headers[0].value, "keep");
+    }
+
+    #[test]
     fn references_are_literal_and_survive_formatting() {
         let texts = [
             "${PATH}",

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use vigilmon_common::{duration, redact, scalar, text};
+use vigilmon_common::{duration, scalar, text};
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{Field, HTTP_STEP, Key, STEP, Syntax, Table, ValueType};
 use vigilmon_proto::{convert, v1};
@@ -132,6 +132,10 @@ pub fn http_steps(node: &Node) -> Vec<v1::HttpStep> {
     let step = |node: &Rc<Node>| {
         let mut step = v1::HttpStep::default();
         read(node, &HTTP_STEP, &mut step);
+        if let Some(list) = node.get("header") {
+            // A step has no stored secret that `keep` could refer to.
+            step.headers = headers(list, false);
+        }
         step
     };
     items.iter().map(step).collect()
@@ -188,14 +192,16 @@ fn span(text: &str) -> Option<prost_types::Duration> {
     duration::parse(text).ok().map(convert::duration)
 }
 
-/// In request headers, `keep` refers to a stored secret. The coordinator interprets it for the other
-/// masked names.
-fn headers(node: &Node, is_request: bool) -> Vec<v1::Header> {
+/// If the headers `have_secrets`, `keep` refers to the stored value.
+fn headers(node: &Node, have_secrets: bool) -> Vec<v1::Header> {
     let header = |(name, value): (String, String)| {
         // Variables often end with a newline, which is invalid in a header.
         let value = value.trim();
-        let secret = is_request && redact::is_secret_header(&name);
-        let value = if secret { keep_to_mask(value) } else { value };
+        let value = if have_secrets {
+            keep_to_mask(value)
+        } else {
+            value
+        };
         v1::Header {
             name,
             value: value.to_owned(),

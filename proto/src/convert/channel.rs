@@ -8,7 +8,6 @@ use vigilmon_common::notify::discord::DISCORD;
 use vigilmon_common::notify::service::{Service, URL};
 use vigilmon_common::notify::slack::SLACK;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::is_masked_header;
 use vigilmon_common::report::{Frequency, ReportDraft, ReportSettings, ReportUpdate};
 use vigilmon_common::rotation::{RotationDraft, format_time};
 
@@ -154,7 +153,7 @@ fn kind_to_wire(kind: &ChannelKind, channel_name: &dyn Fn(ChannelId) -> Option<N
                 .iter()
                 .map(|(name, value)| v1::Header {
                     name: name.clone(),
-                    value: match is_masked_header(name) {
+                    value: match value.is_masked_header(name) {
                         true => masked(),
                         false => masked_value(value),
                     },

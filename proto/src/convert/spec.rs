@@ -10,7 +10,7 @@ use std::time::Duration;
 use vigilmon_common::monitor::http::{Basic, DegradedLatency, Header, IpFamily};
 use vigilmon_common::monitor::{Kind, OwnCertificates};
 use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::{Secret, is_masked_header, is_secret_header};
+use vigilmon_common::redact::Secret;
 
 use super::{duration, span};
 use crate::v1::monitor_spec::Kind as WireKind;
@@ -28,11 +28,16 @@ pub const MASK: &str = "…";
 /// The spelling of [`MASK`] in configuration files.
 pub const KEEP: &str = "keep";
 
-/// Whether a request header refers to its stored value. The CLI exports every `…` as `keep`, but
-/// converts it back only for the names of [`is_secret_header`].
+/// Whether the value of a request header refers to the stored one.
 #[must_use]
-pub fn is_header_placeholder(name: &str, value: &str) -> bool {
-    value == MASK || (value == KEEP && is_masked_header(name) && !is_secret_header(name))
+pub fn is_header_placeholder(value: &str) -> bool {
+    matches!(value.trim(), MASK | KEEP)
+}
+
+/// Whether a request body refers to the stored one. A file or a block of YAML adds a newline.
+#[must_use]
+pub fn is_body_placeholder(body: &str) -> bool {
+    body.trim() == MASK
 }
 
 /// Converts the check `oneof` that several messages share: `http`, or `check` for all other types.

@@ -12,6 +12,8 @@ pub enum Syntax {
     /// A connection URL. It may contain a password, which is stored in the key `password`. Its flag
     /// accepts `@FILE` and `env:NAME`.
     ServerUrl,
+    /// A request body, which is a secret if it contains a credential.
+    RequestBody,
     /// A secret in which surrounding spaces and quotes are significant.
     Password,
 }
@@ -77,6 +79,11 @@ impl<M: 'static> Key<M> {
 
     pub(super) const fn web_url(mut self) -> Self {
         self.syntax = Syntax::WebUrl;
+        self
+    }
+
+    pub(super) const fn request_body(mut self) -> Self {
+        self.syntax = Syntax::RequestBody;
         self
     }
 

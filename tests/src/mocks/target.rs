@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};
 
+use axum::body::{Bytes, to_bytes};
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
@@ -66,7 +67,9 @@ pub struct Hit {
     /// Empty if the `User-Agent` has no region.
     pub region: String,
     pub path: String,
+    pub query: String,
     pub headers: HeaderMap,
+    pub body: Bytes,
     /// The status of the response.
     pub status: u16,
 }
@@ -192,7 +195,9 @@ impl Target {
 }
 
 async fn respond(State(site): State<Shared<Site>>, request: Request) -> Response {
-    let region = region(request.headers());
+    let (request, body) = request.into_parts();
+    let body = to_bytes(body, usize::MAX).await.unwrap_or_default();
+    let region = region(&request.headers);
     let behaviour = {
         let mut site = site.lock();
         let once = site.once.remove(&region);
@@ -210,8 +215,10 @@ async fn respond(State(site): State<Shared<Site>>, request: Request) -> Response
         site.hits.push(Hit {
             at: now,
             region,
-            path: request.uri().path().to_owned(),
-            headers: request.headers().clone(),
+            path: request.uri.path().to_owned(),
+            query: request.uri.query().unwrap_or_default().to_owned(),
+            headers: request.headers,
+            body,
             status: behaviour.status,
         });
         behaviour

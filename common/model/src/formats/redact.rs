@@ -8,11 +8,14 @@ use std::net::Ipv6Addr;
 
 use url::Url;
 
+mod body;
 mod echo;
 mod passwords;
 mod tokens;
 mod unescape;
 
+pub use body::is_masked_body;
+pub(crate) use body::json_members;
 pub use echo::SentSecrets;
 pub(crate) use echo::is_credential;
 pub use tokens::{contains_token, mask_tokens, reject_token};
@@ -70,23 +73,50 @@ const SECRET_HEADER_WORDS: [&str; 9] = [
     "session",
 ];
 
-/// Whether a header's name suggests that its value is a credential.
+/// Values of at least this many characters are masked under most names, because gateways and firewalls
+/// choose their own. Masking shorter ones would erase words such as `prod` from every excerpt.
+const MASKED_VALUE_MIN: usize = 16;
+/// Standard request headers whose long values are not credentials.
+const VISIBLE_HEADERS: [&str; 6] = [
+    "cache-control",
+    "host",
+    "origin",
+    "range",
+    "referer",
+    "user-agent",
+];
+const VISIBLE_HEADER_PREFIXES: [&str; 2] = ["accept", "content-"];
+
+/// Whether a header's name suggests that its value is a credential. The names cannot be extended,
+/// because stored steps are validated against them.
 #[must_use]
 pub fn is_secret_header(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     name.ends_with("-key") || SECRET_HEADER_WORDS.iter().any(|word| name.contains(word))
 }
 
-/// Whether a request header's value is hidden wherever it is shown. This covers more names than
-/// [`is_secret_header`], which cannot grow because it also decides redirects and validation.
+/// Whether a request header is a credential, which does not follow a redirect to another origin. This
+/// covers more names than [`is_secret_header`].
 #[must_use]
-pub fn is_masked_header(name: &str) -> bool {
+pub fn is_credential_header(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     is_secret_header(&name)
         || name.ends_with("key")
         || ["jwt", "passw", "credential"]
             .iter()
             .any(|word| name.contains(word))
+}
+
+/// Whether a request header's value is hidden wherever it is shown: it is a credential, or is long enough
+/// to be one.
+#[must_use]
+pub fn is_masked_header(name: &str, value: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let is_visible = VISIBLE_HEADERS.contains(&name.as_str())
+        || VISIBLE_HEADER_PREFIXES
+            .iter()
+            .any(|it| name.starts_with(it));
+    is_credential_header(&name) || (!is_visible && value.chars().count() >= MASKED_VALUE_MIN)
 }
 
 /// Redacts a URL: removes the user info and fragment, and replaces query values with `…`.
@@ -248,7 +278,7 @@ mod tests {
         }
         for name in ["Accept", "Content-Type", "X-Request-Id"] {
             assert!(!is_secret_header(name), "{name}");
-            assert!(!is_masked_header(name), "{name}");
+            assert!(!is_credential_header(name), "{name}");
         }
         for name in [
             "X_API_KEY",
@@ -257,7 +287,10 @@ mod tests {
             "Passwd",
             "Credentials",
         ] {
-            assert!(is_masked_header(name) && !is_secret_header(name), "{name}");
+            assert!(
+                is_credential_header(name) && !is_secret_header(name),
+                "{name}"
+            );
         }
     }
 }

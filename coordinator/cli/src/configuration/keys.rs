@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
 
-use vigilmon_common::redact::{is_masked_header, is_secret_header};
-use vigilmon_proto::convert::spec::MASK;
+use vigilmon_common::redact::{is_credential_header, is_secret_header};
+use vigilmon_proto::convert::spec::{MASK, is_body_placeholder, is_header_placeholder};
 use vigilmon_proto::keys::{HEARTBEAT, Key, MONITOR, Syntax, Table, ValueType};
 use vigilmon_proto::v1;
 use vigilmon_yaml::values::{self, KEEP};
@@ -280,7 +280,7 @@ fn forbidden<M>(key: &Key<M>, node: &Node, origin: Origin<'_>) -> Option<&'stati
         }
         (Origin::Annotation, _) => {
             let reason = "cannot refer to a stored secret; specify the value";
-            secrets(key, node, is_masked_header)
+            secrets(key, node, is_credential_header)
                 .into_iter()
                 .any(is_placeholder)
                 .then_some(reason)
@@ -295,19 +295,24 @@ fn forbidden<M>(key: &Key<M>, node: &Node, origin: Origin<'_>) -> Option<&'stati
     }
 }
 
-/// The parts of a value that the coordinator treats as secrets.
+/// The parts of a value that the coordinator treats as secrets, or as references to stored ones.
 fn secrets<'a, M>(key: &Key<M>, node: &'a Node, header_filter: fn(&str) -> bool) -> Vec<&'a str> {
     let text = node.text().unwrap_or_default();
     let named = |is_secret: fn(&str) -> bool| -> Vec<&'a str> {
         let entries = entries(node).unwrap_or_default().into_iter();
-        let secret = entries.filter(|(name, _)| is_secret(name));
-        secret.filter_map(|(_, node)| node.text()).collect()
+        let pairs = entries.filter_map(|(name, node)| Some((name, node.text()?)));
+        let secret = pairs.filter(|(name, value)| is_secret(name) || is_header_placeholder(value));
+        secret.map(|(_, value)| value).collect()
     };
     match &key.value {
         ValueType::Secret(_) | ValueType::SecretBody(_) | ValueType::PrivateKey(_) => vec![text],
         ValueType::Basic(_) => vec![text.split_once(':').map_or(text, |(_, it)| it)],
         ValueType::Secrets(_) => named(|_| true),
         ValueType::RequestHeaders(_) => named(header_filter),
+        ValueType::Body(_) if key.syntax == Syntax::RequestBody && is_body_placeholder(text) => {
+            vec![text]
+        }
+        ValueType::Body(_) => Vec::new(),
         _ if key.syntax != Syntax::Plain && text.contains(['?', '@']) => vec![text],
         _ => Vec::new(),
     }

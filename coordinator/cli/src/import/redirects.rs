@@ -16,7 +16,7 @@ pub(super) fn warn_about_credentials(monitor: &mut Object) {
         return;
     };
     let is_custom_secret = |(name, _): &(String, Document)| {
-        redact::is_secret_header(name)
+        redact::is_credential_header(name)
             && !STANDARD_HEADERS
                 .iter()
                 .any(|it| name.eq_ignore_ascii_case(it))

@@ -9,7 +9,7 @@ use vigilmon_common::notify::service::{self, Service, Settings, URL};
 use vigilmon_common::notify::{SERVICES, template};
 use vigilmon_common::phrase::{NEEDS_CHANNEL_TYPE, NO_STORED_VALUE};
 use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::{is_masked_header, is_secret_header};
+use vigilmon_common::redact::is_masked_header;
 use vigilmon_proto::convert::channel::service_from_wire;
 use vigilmon_proto::convert::spec::{MASK, is_header_placeholder};
 use vigilmon_proto::v1;
@@ -231,18 +231,34 @@ impl Checker {
             problems,
         )?;
         let ((shown, url), (secret, generated)) = (url?, secret?);
-        Some((
-            ChannelKind::Webhook {
-                shown,
-                url,
-                secret,
-                template,
-                headers,
-            },
-            generated,
-        ))
+        let mut kind = ChannelKind::Webhook {
+            shown,
+            url,
+            secret,
+            template,
+            headers,
+        };
+        // Encrypting a stored header of an otherwise unchanged webhook would be reported as an edit.
+        if stored != Some(&kind) {
+            self.encrypt_masked_headers(&mut kind);
+        }
+        Some((kind, generated))
     }
 
+    fn encrypt_masked_headers(&self, kind: &mut ChannelKind) {
+        let ChannelKind::Webhook { headers, .. } = kind else {
+            return;
+        };
+        for (name, value) in headers {
+            if let StoredValue::Plain(text) = &*value
+                && value.is_masked_header(name)
+            {
+                *value = StoredValue::Secret(Sealed(self.key.seal(text.as_bytes())));
+            }
+        }
+    }
+
+    /// Only the headers that are stored encrypted are returned encrypted.
     fn template_and_headers(
         &self,
         input: &v1::WebhookChannel,
@@ -287,14 +303,16 @@ impl Checker {
         };
         let header = |(name, value): (&str, &str)| {
             let kept = kept_headers.get(name);
-            let value = if is_header_placeholder(name, value) {
-                let kept = kept.filter(|_| is_masked_header(name));
+            let value = if is_header_placeholder(value) {
+                let is_secret = kept.is_some_and(|it| it.is_masked_header(name));
                 ok_or_record(
-                    reuse_stored("webhook.header", kept, has_moved),
+                    reuse_stored("webhook.header", kept, has_moved && is_secret),
                     &mut problems,
                 )?
-            } else if is_secret_header(name) {
-                StoredValue::Secret(self.encrypt_or_reuse(value, kept.and_then(secret_of)))
+            } else if let Some(kept) = kept.and_then(secret_of)
+                && is_masked_header(name, value)
+            {
+                StoredValue::Secret(self.encrypt_or_reuse(value, Some(kept)))
             } else {
                 StoredValue::Plain(value.to_owned())
             };
@@ -361,3 +379,6 @@ pub fn show_once(mut channel: v1::Channel, generated: Option<String>) -> v1::Cha
 fn ok_or_record<T>(result: Result<T, Problems>, problems: &mut Problems) -> Option<T> {
     result.map_err(|more| problems.extend(more)).ok()
 }
+
+#[cfg(test)]
+mod tests;

@@ -114,7 +114,7 @@ fn add_custom_headers(spec: &HttpSpec, hop: &Hop, headers: &mut HeaderMap) -> Re
     let is_body_dropped =
         hop.method != spec.method.as_str() || (spec.body.is_some() && !hop.with_body);
     for custom in &spec.headers {
-        let bound_to_origin = custom.name == "host" || redact::is_secret_header(&custom.name);
+        let bound_to_origin = custom.name == "host" || redact::is_credential_header(&custom.name);
         let about_body = custom.name.starts_with("content-");
         let is_omitted =
             (bound_to_origin && !hop.with_credentials) || (about_body && is_body_dropped);

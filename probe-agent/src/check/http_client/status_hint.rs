@@ -124,7 +124,7 @@ fn has_credentials(spec: &HttpSpec) -> bool {
         || spec
             .headers
             .iter()
-            .any(|own| redact::is_secret_header(&own.name))
+            .any(|own| redact::is_credential_header(&own.name))
 }
 
 fn sent_scheme(spec: &HttpSpec) -> Option<&str> {

@@ -232,7 +232,13 @@ async fn credentials_stay_at_the_origin() {
     });
     let http = HttpDraft {
         basic: Some("me:hunter2".into()),
-        header: list(&["X-Api-Key: hunter2", "Host: vhost.example", "X-Trace: 1"]),
+        header: list(&[
+            "X-Api-Key: hunter2",
+            "X-JWT: hunter2",
+            "AccessKey: hunter2",
+            "Host: vhost.example",
+            "X-Origin-Verify: 0123456789abcdef",
+        ]),
         ..HttpDraft::default()
     };
     check(&format!("http://{address}/"), http).await;
@@ -247,7 +253,10 @@ async fn credentials_stay_at_the_origin() {
         !request.contains("hunter2") && !request.contains("uthorization"),
         "{request}"
     );
-    assert_eq!(header_of(&request, "x-trace"), Some("1"));
+    assert_eq!(
+        header_of(&request, "x-origin-verify"),
+        Some("0123456789abcdef")
+    );
     assert_eq!(
         header_of(&request, "host"),
         Some(other.to_string().as_str())

@@ -489,3 +489,95 @@ proptest! {
         }
     }
 }
+
+fn request(headers: &[(&str, &str)], body: &str) -> v1::MonitorSpec {
+    let header = |(name, value): &(&str, &str)| v1::Header {
+        name: (*name).to_owned(),
+        value: (*value).to_owned(),
+    };
+    let http = v1::HttpSpec {
+        url: "https://example.com/".to_owned(),
+        headers: headers.iter().map(header).collect(),
+        body: body.to_owned(),
+        ..v1::HttpSpec::default()
+    };
+    v1::MonitorSpec {
+        kind: Some(WireKind::Http(http)),
+        ..v1::MonitorSpec::default()
+    }
+}
+
+/// The request as a response shows it. Sending that back must change nothing.
+fn displayed(requested: &v1::MonitorSpec) -> v1::HttpSpec {
+    let stored = check(&draft_from_wire("api", requested).unwrap());
+    let response = to_response(stored.clone());
+    assert_eq!(edit(&stored, &response, &[]), Ok(stored));
+    match response.spec.unwrap().kind {
+        Some(WireKind::Http(http)) => http,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_long_header_value_is_masked_unless_the_header_is_a_standard_one() {
+    let long = "0123456789abcdef";
+    for (name, value, is_masked) in [
+        ("X-Origin-Verify", long, true),
+        ("X-Origin-Verify", &long[1..], false),
+        ("X-Name", "éééééééé", false),
+        ("X-JWT", "a", true),
+        ("Accept-Language", long, false),
+        ("Accept-Token", long, true),
+        ("Content-Type", long, false),
+        ("USER-AGENT", long, false),
+    ] {
+        let shown = displayed(&request(&[(name, value)], "")).headers.remove(0);
+        assert_eq!(shown.value, if is_masked { "…" } else { value }, "{name}");
+    }
+    let repeated = displayed(&request(&[("X-A", "short"), ("X-A", long)], ""));
+    assert!(repeated.headers.iter().all(|it| it.value == "…"));
+}
+
+#[test]
+fn a_body_with_a_credential_is_masked_in_responses_and_in_changes() {
+    for (body, is_masked) in [
+        (r#"{"user": {"Password": "hunter2"}}"#, true),
+        (r#"[{"apiKeys": ["hunter2"]}]"#, true),
+        ("a=1&client_secret=hunter2\n", true),
+        ("ctl00%24passwd=hunter2", true),
+        (
+            r#"{"max_tokens": 5, "token": "", "text": "a&secret=b"}"#,
+            false,
+        ),
+        ("q=password", false),
+        ("the token is a=b", false),
+    ] {
+        let requested = request(&[], body);
+        let shown = displayed(&requested).body;
+        assert_eq!(shown, if is_masked { "…" } else { body });
+        let stored = check(&draft_from_wire("api", &requested).unwrap());
+        let changes = vigilmon_common::difference::difference(&[], &stored.kind.fields());
+        let change = changes.iter().find(|it| it.field == "http.body").unwrap();
+        assert_eq!(change.to, shown);
+    }
+}
+
+#[test]
+fn a_placeholder_refers_to_any_stored_header_or_body_and_needs_one() {
+    let stored = check(&draft_from_wire("api", &request(&[("X-Env", "prod")], "a")).unwrap());
+    for (header, body) in [("keep", "a"), ("…", "a"), ("prod", "…"), ("prod", "…\n")] {
+        let mut requested = request(&[("X-Env", header)], body);
+        let error = draft_from_wire("api", &requested).unwrap_err().to_string();
+        assert!(error.contains("is a placeholder"), "{error}");
+        let draft = draft_over("api", &requested, Some(&stored), &mut Problems::none());
+        assert_eq!(check(&draft), stored);
+
+        // These values are visible, so they may be sent to another host.
+        if let Some(WireKind::Http(http)) = &mut requested.kind {
+            http.url = "https://example.org/".to_owned();
+        }
+        let draft = draft_over("api", &requested, Some(&stored), &mut Problems::none());
+        let moved = crate::convert::spec::moved_secrets(&stored, &requested, &draft);
+        assert_eq!(moved, None);
+    }
+}

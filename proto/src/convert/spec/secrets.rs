@@ -6,7 +6,7 @@ use vigilmon_common::phrase::NO_STORED_VALUE;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact;
 
-use super::{MASK, is_header_placeholder, kind_to_wire, newer};
+use super::{MASK, is_body_placeholder, is_header_placeholder, kind_to_wire, newer};
 use crate::convert::mask::merge;
 use crate::keys::check::{CheckType, SpecKey};
 use crate::keys::{Syntax, ValueType};
@@ -77,13 +77,23 @@ pub(super) fn masked_variables(spec: &v1::MonitorSpec) -> Vec<String> {
 }
 
 enum Restored {
-    /// The value has no placeholder.
+    /// The value has no placeholder, or refers only to stored values that are not secret.
     Nothing,
     Secret,
     /// No stored secret matches the placeholder.
     Missing,
     /// The stored password belongs to a different username.
     OtherUser,
+}
+
+impl Restored {
+    const fn secret_if(is_secret: bool) -> Self {
+        if is_secret {
+            Self::Secret
+        } else {
+            Self::Nothing
+        }
+    }
 }
 
 fn keys(spec: &v1::MonitorSpec) -> &'static [SpecKey] {
@@ -96,6 +106,12 @@ fn mask(key: &SpecKey, spec: &mut v1::MonitorSpec) {
             if let Some(url) = (field.get)(spec).map(|url| redact::url_query(url)) {
                 (field.set)(spec, url);
             }
+        }
+        ValueType::Body(field)
+            if key.syntax == Syntax::RequestBody
+                && (field.get)(spec).is_some_and(|body| redact::is_masked_body(body)) =>
+        {
+            (field.set)(spec, MASK.to_owned());
         }
         ValueType::Basic(field) => {
             if let Some(user) = (field.get)(spec).map(|basic| basic.user.clone()) {
@@ -113,8 +129,9 @@ fn mask(key: &SpecKey, spec: &mut v1::MonitorSpec) {
         }
         ValueType::RequestHeaders(field) => {
             if let Some(mut headers) = (field.get)(spec).cloned() {
+                let masked = masked_names(&headers);
                 for header in &mut headers {
-                    if redact::is_masked_header(&header.name) {
+                    if masked.contains(&header.name) {
                         MASK.clone_into(&mut header.value);
                     }
                 }
@@ -139,6 +156,7 @@ fn restore_key(
     let stored_text = match stored_type {
         Some(
             ValueType::Text(field)
+            | ValueType::Body(field)
             | ValueType::Secret(field)
             | ValueType::SecretBody(field)
             | ValueType::PrivateKey(field),
@@ -160,6 +178,16 @@ fn restore_key(
             if (field.get)(spec).is_some_and(|secret| secret == MASK) =>
         {
             stored_text.map(|kept| (field.set)(spec, kept.clone()))
+        }
+        ValueType::Body(field)
+            if key.syntax == Syntax::RequestBody
+                && (field.get)(spec).is_some_and(|body| is_body_placeholder(body)) =>
+        {
+            let Some(kept) = stored_text else {
+                return Restored::Missing;
+            };
+            (field.set)(spec, kept.clone());
+            return Restored::secret_if(redact::is_masked_body(kept));
         }
         ValueType::Basic(field) => {
             let Some(basic) = (field.get)(spec).filter(|basic| basic.password == MASK) else {
@@ -183,8 +211,15 @@ fn restore_key(
                 Some(ValueType::RequestHeaders(field)) => (field.get)(stored),
                 _ => None,
             };
-            let headers = restore_headers(headers, kept.map_or(&[], Vec::as_slice));
-            headers.map(|headers| (field.set)(spec, headers))
+            let kept = kept.map_or(&[][..], Vec::as_slice);
+            let masked = masked_names(kept);
+            let mut placeholders = headers.iter().filter(|it| is_placeholder(it));
+            let is_secret = placeholders.any(|it| masked.contains(&it.name.to_ascii_lowercase()));
+            let Some(headers) = restore_headers(headers, kept) else {
+                return Restored::Missing;
+            };
+            (field.set)(spec, headers);
+            return Restored::secret_if(is_secret);
         }
         ValueType::Secrets(field) => {
             let is_masked = |one: &v1::NamedValue| one.value == MASK;
@@ -204,8 +239,16 @@ fn restore_key(
     restored.map_or(Restored::Missing, |()| Restored::Secret)
 }
 
+/// Stored headers with the same name are masked together. Otherwise, removing a visible one would change
+/// which value the next placeholder stands for.
+fn masked_names(stored: &[v1::Header]) -> Vec<String> {
+    let is_masked = |it: &&v1::Header| redact::is_masked_header(&it.name, &it.value);
+    let masked = stored.iter().filter(is_masked);
+    masked.map(|it| it.name.clone()).collect()
+}
+
 fn is_placeholder(header: &v1::Header) -> bool {
-    is_header_placeholder(&header.name, &header.value)
+    is_header_placeholder(&header.value)
 }
 
 /// Among headers with the same name, the n-th placeholder stands for the n-th stored header.

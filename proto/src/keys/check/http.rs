@@ -28,7 +28,7 @@ macro_rules! with_body_and_assertions {
     ($field:ident; $($before:expr),+; $($after:expr,)+) => { &[
         $($before,)+
         key("body", Body($field!(body)), "Request body")
-            .flag_with_help("--body <TEXT>", "Request body; accepts @FILE").sensitive()
+            .flag_with_help("--body <TEXT>", "Request body; accepts @FILE").sensitive().request_body()
             .hint("").section(REQUEST),
         key("expect_status", Joined($field!(expect_status)), "Expected HTTP status codes, such as 200, 2xx or 200,400-404")
             .default(|_| "2xx")

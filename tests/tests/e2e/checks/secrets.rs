@@ -7,7 +7,9 @@ use serde_json::json;
 use vigilmon_proto::keys::check::{CheckType, SpecKey};
 use vigilmon_proto::keys::{Syntax, ValueType};
 use vigilmon_tests::authority::Authority;
+use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::rest::Rest;
+use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, REGIONS, Up};
 
 use crate::form_client::{DashboardSession, fields};
@@ -42,6 +44,7 @@ impl Sample {
             (ValueType::Secrets(_), _) => format!("token={SECRET}"),
             (ValueType::Basic(_), _) => format!("me:{SECRET}"),
             (ValueType::RequestHeaders(_), _) => format!("X-Api-Key: {SECRET}"),
+            (ValueType::Body(_), _) if key.name == "body" => format!("password={SECRET}"),
             (ValueType::PrivateKey(_), _) => pem[1].clone(),
             _ => return None,
         };
@@ -168,6 +171,72 @@ fn every_secret_survives_every_interface_and_is_never_revealed() {
     for secret in secrets {
         assert_no_secret_in_directory(up.folder(), secret);
     }
+}
+
+#[test]
+fn applying_a_masked_export_changes_no_secret_at_the_target_or_the_webhook() {
+    let mut up = Up::start(&Options::new());
+    let (cli, site, receiver) = (up.cli(), Target::start(), Receiver::start());
+    let names = [
+        "x-vercel-protection-bypass",
+        "X-Origin-Verify",
+        "X-JWT",
+        "AccessKey",
+    ];
+    let value = |name: &str| format!("{SECRET}-{name}");
+    let mut headers = names.map(|it| format!("{it}: {}", value(it))).to_vec();
+    headers.push("X-Env: staging".to_owned());
+    let body = json!({ "password": SECRET }).to_string();
+    let original = json!({
+        "channels": [{ "name": "hook", "webhook": {
+            "url": receiver.url("hook"), "secret": receiver::SECRET, "header": headers,
+            "template": body,
+        }}],
+        "monitors": [{ "name": "login", "every": "1h", "regions": [REGIONS[0]], "http": {
+            "url": format!("{}?key={SECRET}", site.url()), "method": "POST", "header": headers,
+            "body": body, "bearer": SECRET,
+        }}],
+    });
+    let file = up.folder().join("all.yaml");
+    let apply = |text: &str| {
+        fs::write(&file, text).unwrap();
+        let done = cli.run(&["apply", "-f", file.to_str().unwrap()]);
+        assert_eq!(done.code, 0, "{done:#?}");
+        assert!(!format!("{done:?}").contains(SECRET), "{done:#?}");
+        done.out
+    };
+    let assert_sent = |environment: &str| {
+        let (checked, delivered) = (site.hits().len(), receiver.messages("hook").len());
+        cli.ok(&["monitor", "check", "login"]);
+        cli.ok(&["channel", "test", "hook"]);
+        // An earlier scheduled check can arrive late.
+        let mut hits = site.hits().into_iter().skip(checked);
+        let hit = hits.find(|it| it.headers["x-env"] == environment).unwrap();
+        assert_eq!(hit.query, format!("key={SECRET}"));
+        assert_eq!(hit.headers["authorization"], format!("Bearer {SECRET}"));
+        // The receiver verifies the signature.
+        let delivery = receiver.messages("hook").remove(delivered);
+        for (headers, sent) in [(hit.headers, hit.body), (delivery.headers, delivery.raw)] {
+            assert_eq!(sent, body);
+            assert_eq!(headers["x-env"], environment);
+            for name in names {
+                assert_eq!(headers[name], value(name));
+            }
+        }
+    };
+    apply(&original.to_string());
+
+    let exported = cli.ok(&["export"]);
+    assert!(!exported.contains(SECRET), "{exported}");
+    assert_eq!(apply(&exported), "no changes\n");
+    assert_sent("staging");
+
+    // Both objects are saved again, with the secrets that the placeholders refer to.
+    apply(&exported.replace("staging", "prod"));
+    assert_sent("prod");
+
+    up.stop();
+    assert_no_secret_in_directory(up.folder(), SECRET);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use url::{Position, Url};
 
-use super::{is_masked_header, passwords, push_query, unescape};
+use super::{body, is_masked_header, passwords, push_query, unescape};
 use crate::monitor::HttpSpec;
 use crate::monitor::http::Header;
 use crate::result::EXCERPT_MAX;
@@ -79,6 +79,9 @@ impl SentSecrets {
             self.add_basic(&encoded.user, encoded.password.expose());
         }
         self.add_secret_headers(&spec.headers);
+        for (name, value) in body::credentials(spec.body.as_deref().unwrap_or_default()) {
+            self.add_parameter(&name, &value);
+        }
     }
 
     fn add_query(&mut self, url: &Url) {
@@ -132,16 +135,16 @@ impl SentSecrets {
         self.received > RECEIVED_MAX || self.received_bytes > RECEIVED_BYTES_MAX
     }
 
-    /// Adds the values of those headers whose name suggests a credential.
+    /// Adds the values of the masked headers.
     pub fn add_secret_headers(&mut self, headers: &[Header]) {
         for header in headers {
-            if is_masked_header(&header.name) {
+            if is_masked_header(&header.name, &header.value) {
                 self.add_header(&header.name, &header.value);
             }
         }
     }
 
-    /// Adds the value of a query parameter or a cookie.
+    /// Adds the value of a query parameter, a cookie or a field of the body.
     pub fn add_parameter(&mut self, name: &str, value: &str) {
         let value = value.trim_matches('"');
         let is_distinctive = value.len() >= DISTINCTIVE_MIN;

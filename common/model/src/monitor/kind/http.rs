@@ -284,7 +284,7 @@ impl Check for HttpSpec {
                 .with_secrets(self.url.query_pairs().into_owned()),
             Field::new("http.method", self.method.as_str()),
             parts::headers_field("http.header", &self.headers),
-            Field::new("http.body", self.body.clone().unwrap_or_default()),
+            parts::body_field("http.body", self.body.as_deref().unwrap_or_default()),
             Field::new("http.expect_status", self.expect_status.to_string()),
             Field::new("http.contains", self.contains.join(", ")),
             Field::new("http.not_contains", self.not_contains.join(", ")),
@@ -428,7 +428,7 @@ pub struct Header {
 
 impl fmt::Debug for Header {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let secret = redact::is_masked_header(&self.name);
+        let secret = redact::is_masked_header(&self.name, &self.value);
         let value = if secret { "…" } else { self.value.as_str() };
         write!(f, "{}: {value}", self.name)
     }

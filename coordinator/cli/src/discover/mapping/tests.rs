@@ -212,6 +212,9 @@ fn invalid_and_unsafe_annotations_are_reported_by_key() {
         ("http.basic", "user:keep", "stored secret"),
         ("http.header", "Authorization: keep", "stored secret"),
         ("http.header", "api_key: keep", "stored secret"),
+        ("http.header", "X-Origin-Verify: keep", "stored secret"),
+        ("http.header", "X-Origin-Verify: …", "stored secret"),
+        ("http.body", "…", "stored secret"),
         ("http.url", "https://b.test/?key=…", "stored secret"),
         ("multistep.secret.password", "keep", "stored secret"),
     ] {

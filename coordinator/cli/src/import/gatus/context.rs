@@ -173,7 +173,7 @@ impl<'a> Context<'a> {
     }
 
     fn header(&mut self, name: &str, value: &str) -> Result<String, String> {
-        if !redact::is_secret_header(name) {
+        if !redact::is_credential_header(name) {
             return self.insert(value, Place::Public);
         }
         let text = self.insert(value, Place::Public)?;

@@ -121,6 +121,7 @@ fn each_difference_is_one_warning() {
         ("headers: ['X: $DYNAMIC_RANDOM_NUMBER']", "constant"),
         ("method: POST", "continues with GET"),
         ("headers: ['X-Api-Key: k']", "credentials"),
+        ("headers: ['X-JWT: k']", "credentials"),
         ("connectTimeout: 2", "`connectTimeout`"),
         ("type: globalping", "Globalping"),
         ("check: tcp", "`check: tcp`"),

@@ -17,6 +17,26 @@ use crate::fixture::WAIT_TIMEOUT;
 /// Shortly after the sample's coordinator was stopped.
 const STOPPED: &str = "2027-01-05T10:49:00Z";
 
+/// The recorded output, with the changes that later versions make to the exports.
+fn expected_output() -> Value {
+    let mut output = recorded_output(41);
+    let mut replace = |export: &str, before: &str, now: &str| {
+        let text = output[export].as_str().unwrap();
+        assert!(text.contains(before), "{before}");
+        output[export] = text.replace(before, now).into();
+    };
+    for header_value in ["7f3a9c1e5b2d48a6b0c4e8f2", "0b8e6d4c2a1f3957e7d5c3b1"] {
+        replace("export", header_value, "keep");
+    }
+    let body = r#""{\"user\": \"probe\", \"password\": \"correct-horse\"}""#;
+    replace("export", body, "…");
+    for export in ["export", "export_with_secrets"] {
+        let labels = "      customer: acme\n- name: at-sign";
+        replace(export, labels, &labels.replace("\n", "\n    only: false\n"));
+    }
+    output
+}
+
 fn directory_and_backup() -> [TempDir; 2] {
     [unpacked(41), restored(41)]
 }
@@ -29,7 +49,7 @@ fn posts(page: &Value) -> Vec<[Value; 5]> {
 
 #[test]
 fn the_settings_posts_and_incidents_are_complete() {
-    let recorded = recorded_output(41);
+    let recorded = expected_output();
     for directory in directory_and_backup() {
         let up = Up::start_in(directory, &starting_at(STOPPED));
         let cli = up.cli();
@@ -98,6 +118,6 @@ fn the_original_file_and_the_exports_apply_without_changes() {
         ] {
             assert_eq!(applied(&cli, &text, "").out, "no changes\n", "{text}");
         }
-        assert_same_settings(&recorded, &cli);
+        assert_same_settings(&expected_output(), &cli);
     }
 }

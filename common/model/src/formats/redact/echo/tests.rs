@@ -28,6 +28,26 @@ const SPELLINGS: [&str; 7] = [
 ];
 
 #[test]
+fn long_header_values_and_the_credentials_of_a_body_are_masked() {
+    let headers = [
+        "X-Verify: 0123456789abcdef",
+        "X-Env: prod",
+        "Accept: application/json",
+    ];
+    let echo = "0123456789abcdef prod application/json";
+    assert_eq!(sent("", &headers).mask(echo), "… prod application/json");
+
+    let mut spec = HttpSpec::to(Url::parse("https://shop.example/").unwrap());
+    for body in [
+        r#"{"user":"monitor","password":"hunter2"}"#,
+        "user=monitor&password=hunter2",
+    ] {
+        spec.body = Some(body.to_owned());
+        assert_eq!(SentSecrets::of(&spec).mask("monitor hunter2"), "monitor …");
+    }
+}
+
+#[test]
 fn escaped_secrets_are_masked() {
     let secrets = sent("", &[HEADER]);
     for spelling in SPELLINGS {

@@ -8,7 +8,7 @@ use crate::assertion::Pattern;
 use crate::difference::Field;
 use crate::monitor::kind::options::joined;
 use crate::problem::Problems;
-use crate::redact::Secret;
+use crate::redact::{Secret, is_masked_body};
 use crate::text::excerpt;
 
 /// The maximum number of headers, and of assertions of one type.
@@ -70,6 +70,14 @@ pub(crate) fn headers_field(name: &'static str, headers: &[Header]) -> Field {
         joined(", ", headers.iter().map(shown)),
     )
     .with_secrets(headers.iter().map(|header| (shown(header), line(header))))
+}
+
+/// A request body as plans and the audit log compare it.
+pub(super) fn body_field(name: &'static str, body: &str) -> Field {
+    match is_masked_body(body) {
+        true => Field::hidden(name, Some(body)),
+        false => Field::new(name, body),
+    }
 }
 
 /// Validates the `bearer` key. An empty token is absent.

@@ -7,7 +7,7 @@ use url::form_urlencoded;
 
 use super::StepDraft;
 use super::template::{Encoding, Substitution, is_name};
-use crate::redact::{is_credential, is_masked_header};
+use crate::redact::{is_credential, is_credential_header, json_members};
 use crate::text::excerpt;
 
 /// Replaces each variable. A number is valid JSON both inside and outside a string.
@@ -28,8 +28,15 @@ impl StepDraft {
         let mut pairs = decoded(url.split_once('?').unwrap_or_default().1);
         pairs.extend(self.form.iter().map(|it| (it.0.clone(), marked(&it.1))));
         let body = marked(self.request.body.as_deref().unwrap_or_default());
-        match serde_json::from_str(&body) {
-            Ok(document) => add_members("", &document, &mut pairs),
+        match serde_json::from_str::<Value>(&body) {
+            Ok(document) => {
+                for (key, value) in json_members(&document) {
+                    let text = value
+                        .as_str()
+                        .map_or_else(|| value.to_string(), str::to_owned);
+                    pairs.push((key.to_owned(), text));
+                }
+            }
             // In a body of another format, the text before `=` could contain the credential.
             Err(_) => pairs.extend(decoded(&body).into_iter().filter(|it| is_field(&it.0))),
         }
@@ -38,7 +45,7 @@ impl StepDraft {
             is_password || is_credential(name)
         });
         for line in self.request.header.iter().flatten() {
-            let header = line.split_once(':').filter(|it| is_masked_header(it.0));
+            let header = line.split_once(':').filter(|it| is_credential_header(it.0));
             pairs.extend(header.map(|(name, value)| (name.to_owned(), marked(value.trim()))));
         }
         pairs.retain(|(_, value)| !value.is_empty() && !value.contains(VARIABLE));
@@ -50,31 +57,12 @@ fn is_field(name: &str) -> bool {
     is_name(&name.replace(['[', ']', '.', '-'], "_"))
 }
 
-/// Adds each string and number in `value` with its nearest key.
-fn add_members(key: &str, value: &Value, pairs: &mut Vec<(String, String)>) {
-    match value {
-        Value::Object(members) => {
-            for (key, member) in members {
-                add_members(key, member, pairs);
-            }
-        }
-        Value::Array(items) => {
-            for item in items {
-                add_members(key, item, pairs);
-            }
-        }
-        Value::String(text) => pairs.push((key.to_owned(), text.clone())),
-        Value::Number(number) => pairs.push((key.to_owned(), number.to_string())),
-        Value::Bool(_) | Value::Null => {}
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_masked_header_without_a_variable_is_a_literal_credential() {
+    fn a_credential_header_without_a_variable_is_a_literal_credential() {
         let mut step = StepDraft::default();
         let headers = ["api_key: abc", "x-jwt: {{jwt}}", "accept: text/plain"];
         step.request.header = Some(headers.map(str::to_owned).into());

@@ -58,6 +58,12 @@ fn the_context_becomes_text_captures_and_secrets() {
 }
 
 #[test]
+fn every_credential_header_becomes_a_secret() {
+    let finished = suite("headers: {AccessKey: abc}");
+    assert_eq!(check(&finished)["secret"], json!({"accesskey": "abc"}));
+}
+
+#[test]
 fn a_key_that_is_stored_again_becomes_another_variable() {
     let finished = suite(
         "url: 'https://a.test/[CONTEXT].id', store: {id: '[BODY][0].next-id'}}

@@ -1,7 +1,7 @@
 //! Finds the secret in the text of a field. A form shows [`MASK`] instead of a stored secret.
 
 use vigilmon_common::monitor::ServerUrl;
-use vigilmon_common::redact::{is_masked_header, url_like};
+use vigilmon_common::redact::{is_masked_body, is_masked_header, url_like};
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{Key, Syntax, ValueType};
 
@@ -38,7 +38,13 @@ fn split_at_secret<'a, M>(key: &Key<M>, text: &'a str) -> Option<(&'a str, &'a s
         ValueType::Basic(_) => after(':'),
         ValueType::RequestHeaders(_) => {
             let (name, value) = text.split_once(':')?;
-            is_masked_header(name).then(|| text.split_at(text.len() - value.trim_start().len()))
+            let value = value.trim_start();
+            let is_secret = value.starts_with(MASK) || is_masked_header(name.trim(), value);
+            is_secret.then(|| text.split_at(text.len() - value.len()))
+        }
+        ValueType::Body(_) if key.syntax == Syntax::RequestBody => {
+            let is_secret = text.starts_with(MASK) || is_masked_body(text.trim_end_matches(MASK));
+            is_secret.then_some(("", text))
         }
         _ => None,
     }

@@ -328,6 +328,10 @@ fn the_placeholder_is_never_stored_as_part_of_a_secret() {
         ("http.basic", "ci:…", "ci:…new", 1),
         ("http.basic", "ci:…", "build:…", 0),
         ("http.header", "X-Api-Key: …", "X-Api-Key:…new", 1),
+        ("http.header", "X-Verify: …", "X-Verify: …new", 1),
+        ("http.body", "…", "…{}", 1),
+        ("http.body", "…", r#"{"password":"new"}…"#, 1),
+        ("http.body", "…", "wait…", 0),
         (
             "http.header",
             "X-Api-Key: …",

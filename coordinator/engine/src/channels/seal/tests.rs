@@ -1,0 +1,105 @@
+use vigilmon_common::address::AddressPolicy;
+use vigilmon_store::secret::SecretKey;
+
+use super::*;
+
+const HOOK: &str = "https://hooks.example.com/a";
+const LONG: &str = "0123456789abcdef";
+
+fn checker() -> Checker {
+    Checker {
+        key: SecretKey::from_bytes(&[1; 32]),
+        addresses: AddressPolicy::new(Vec::new()),
+        mail: None,
+    }
+}
+
+fn webhook(url: &str, template: &str, headers: &[(&str, &str)]) -> Kind {
+    let header = |(name, value): &(&str, &str)| v1::Header {
+        name: (*name).to_owned(),
+        value: (*value).to_owned(),
+    };
+    Kind::Webhook(v1::WebhookChannel {
+        url: url.to_owned(),
+        secret: String::new(),
+        template: template.to_owned(),
+        headers: headers.iter().map(header).collect(),
+    })
+}
+
+fn seal(input: &Kind, stored: Option<&ChannelKind>) -> Result<ChannelKind, String> {
+    let mut problems = Problems::none();
+    let sealed = checker().seal(Some(input), stored, &mut problems);
+    let sealed = problems.or(sealed).map_err(|it| it.to_string())?;
+    Ok(sealed.unwrap().0)
+}
+
+/// A webhook that was stored without validation, and with its headers in plain text.
+fn stored(url: &str, template: &str, headers: &[(&str, &str)]) -> ChannelKind {
+    let encrypt = |text: &str| Sealed(checker().key.seal(text.as_bytes()));
+    let header = |(name, value): &(&str, &str)| {
+        ((*name).to_owned(), StoredValue::Plain((*value).to_owned()))
+    };
+    ChannelKind::Webhook {
+        shown: "https://hooks.example.com/…".to_owned(),
+        url: encrypt(url),
+        secret: encrypt("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"),
+        template: (!template.is_empty()).then(|| encrypt(template)),
+        headers: headers.iter().map(header).collect(),
+    }
+}
+
+/// The plaintext of each encrypted header, in the order of their names.
+fn encrypted_headers(kind: &ChannelKind) -> Vec<String> {
+    let ChannelKind::Webhook { headers, .. } = kind else {
+        panic!("{kind:?}");
+    };
+    let decrypt = |it: &Sealed| String::clone(&checker().key.unseal_text(&it.0).unwrap());
+    headers
+        .values()
+        .filter_map(secret_of)
+        .map(decrypt)
+        .collect()
+}
+
+#[test]
+fn every_masked_header_of_a_new_webhook_is_encrypted() {
+    let headers = [
+        ("AccessKey", "a"),
+        ("Accept", LONG),
+        ("X-Env", "prod"),
+        ("X-Verify", LONG),
+    ];
+    let kind = seal(&webhook(HOOK, "", &headers), None).unwrap();
+    assert_eq!(encrypted_headers(&kind), ["a", LONG]);
+}
+
+#[test]
+fn a_stored_plain_header_is_encrypted_only_when_the_settings_change() {
+    let stored = stored(HOOK, "", &[("X-Env", "prod"), ("X-Verify", LONG)]);
+    for value in [LONG, "keep", MASK] {
+        let headers = [("X-Env", "prod"), ("X-Verify", value)];
+        let unchanged = seal(&webhook(HOOK, "", &headers), Some(&stored));
+        assert_eq!(unchanged.as_ref(), Ok(&stored), "{value}");
+        for edit in [
+            webhook("https://hooks.example.com/b", "", &headers),
+            webhook(MASK, "{}", &headers),
+            webhook(MASK, "", &headers[1..]),
+        ] {
+            let edited = seal(&edit, Some(&stored)).unwrap();
+            assert_eq!(encrypted_headers(&edited), [LONG], "{value}");
+            assert_eq!(seal(&edit, Some(&edited)), Ok(edited));
+        }
+    }
+}
+
+#[test]
+fn only_a_visible_header_is_kept_when_the_host_changes() {
+    let stored = stored(HOOK, "", &[("X-Env", "prod"), ("X-Verify", LONG)]);
+    let moved = |name| webhook("https://example.org/", "", &[(name, "keep")]);
+    let error = seal(&moved("X-Verify"), Some(&stored)).unwrap_err();
+    assert!(error.contains("cannot be reused"), "{error}");
+    assert!(seal(&moved("X-Env"), Some(&stored)).is_ok());
+    let error = seal(&moved("X-Env"), None).unwrap_err();
+    assert!(error.contains(NO_STORED_VALUE), "{error}");
+}
