@@ -92,14 +92,18 @@ pub fn render(
     Ok((!text.trim().is_empty()).then(|| text.into_owned()))
 }
 
-/// Rejects a template that uses a name that no event has, or fails for any type of event. It must
-/// produce JSON unless `content_type` specifies another format.
+/// Rejects a template that uses `namespace` or a name that no event has, or fails for any type of event.
+/// It must produce JSON unless `content_type` specifies another format.
 pub fn check(source: &str, content_type: Option<&str>, problems: &mut Problems) {
     let syntax = Syntax::of(content_type);
     let compiles = source.len() <= SOURCE_MAX
         && environment(syntax, source)
             .template_from_str(source)
             .is_ok();
+    if compiles && uses_namespace(source, syntax) {
+        let remedy = "use filters such as `map`, `selectattr`, `join` and `sum`";
+        return problems.add("webhook.template", "`namespace` is not supported", remedy);
+    }
     if compiles && let Err(error) = names::check(source, syntax) {
         let remedy = "correct the name; labels are in data.monitor.labels";
         return problems.add("webhook.template", error.0, remedy);
@@ -107,8 +111,8 @@ pub fn check(source: &str, content_type: Option<&str>, problems: &mut Problems) 
     check_stored(source, content_type, problems);
 }
 
-/// As [`check`], for a template that the channel already has. Unknown fields are accepted, because
-/// they may have been stored before they were rejected.
+/// As [`check`], for a template that the channel already has. Unknown fields and `namespace` are
+/// accepted, because they may have been stored before they were rejected.
 pub fn check_stored(source: &str, content_type: Option<&str>, problems: &mut Problems) {
     if let Err(error) = try_samples(source, content_type) {
         let remedy = if !source.contains('{') {
@@ -152,6 +156,29 @@ pub fn check_headers(headers: &[(&str, &str)], problems: &mut Problems) {
         };
         problems.add(FIELD, format!("`{name:.40}` {problem}"), remedy);
     }
+}
+
+/// Only a namespace can contain itself, and printing that cycle overflows the stack. This covers every
+/// branch without rendering any. It detects mistakes, not a deliberate alias.
+fn uses_namespace(source: &str, syntax: Syntax) -> bool {
+    const NAME: &str = "namespace";
+    const CALLED: &str = "namespace_function";
+    // Calls are renamed, because a variable may have the same name. The parser skips those in text.
+    let mut renamed = String::new();
+    for (index, rest) in source.split(NAME).enumerate() {
+        if index > 0 {
+            let is_call = rest.trim_start().starts_with('(');
+            renamed.push_str(if is_call { CALLED } else { NAME });
+        }
+        renamed.push_str(rest);
+    }
+    let environment = environment(syntax, &renamed);
+    let Ok(template) = environment.template_from_str(&renamed) else {
+        return false;
+    };
+    let undeclared = template.undeclared_variables(false);
+    // A variable that is set inside an `if` is reported as undeclared after it.
+    undeclared.contains(CALLED) || (undeclared.contains(NAME) && !source.contains("set namespace"))
 }
 
 fn try_samples(source: &str, content_type: Option<&str>) -> Result<(), TemplateError> {

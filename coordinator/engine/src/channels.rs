@@ -25,7 +25,7 @@ mod blocked;
 mod seal;
 
 pub use blocked::Blocked;
-pub use seal::show_once;
+pub use seal::{InputSource, show_once};
 
 /// Maximum length of a channel URL, in bytes.
 const URL_MAX: usize = 2048;

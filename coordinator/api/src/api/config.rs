@@ -24,6 +24,7 @@ use vigilmon_common::removal::Cause;
 use vigilmon_common::report::{MissingChoice, ReportUpdate, check_channel_type};
 use vigilmon_common::rotation::handoff_warning;
 use vigilmon_common::status_page::PasswordHash;
+use vigilmon_engine::channels::InputSource;
 use vigilmon_engine::engine::{
     CompactConfiguration, CompactPlan, DesiredConfiguration, DesiredMonitors, MonitorOutline,
     PlanExtras, WantedChannel, WantedRegion,
@@ -701,10 +702,14 @@ impl Converter<'_> {
     ) -> WantedChannel {
         let mut nested = Problems::none();
         let checker = self.ctx.channel_checker();
+        let source = match self.extras.is_undo() {
+            true => InputSource::Undo,
+            false => InputSource::User,
+        };
         let sealed = match &input.kind {
             // The planner resolves it, because its members may be new.
             Some(v1::channel::Kind::Rotation(_)) => None,
-            kind => checker.seal(kind.as_ref(), stored, &mut nested),
+            kind => checker.seal(source, kind.as_ref(), stored, &mut nested),
         };
         super::trust::check_recipients(self.ctx, input.kind.as_ref(), &mut nested);
         let time_zone = Zone::parse(&input.time_zone, &mut nested);

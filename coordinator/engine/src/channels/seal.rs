@@ -22,6 +22,14 @@ use crate::engine::CommandError;
 /// Validated channel settings with encrypted secrets, and any generated secret to show once.
 pub(crate) type ValidatedChannel = (ChannelKind, Option<String>);
 
+/// Where a channel's settings come from.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum InputSource {
+    User,
+    /// A previous version. It was stored, so the rules for new values do not apply.
+    Undo,
+}
+
 impl Checker {
     /// Runs [`Self::seal`] on a blocking thread, because it may query the SMTP server.
     ///
@@ -36,7 +44,12 @@ impl Checker {
         let checker = Arc::clone(self);
         let work = tokio::task::spawn_blocking(move || {
             let mut found = Problems::none();
-            let sealed = checker.seal(input.as_ref(), stored.as_ref(), &mut found);
+            let sealed = checker.seal(
+                InputSource::User,
+                input.as_ref(),
+                stored.as_ref(),
+                &mut found,
+            );
             (sealed, found)
         });
         let sealed = work.await;
@@ -53,12 +66,13 @@ impl Checker {
     /// its ciphertext, so that unchanged settings compare equal.
     pub fn seal(
         &self,
+        source: InputSource,
         input: Option<&Kind>,
         stored: Option<&ChannelKind>,
         problems: &mut Problems,
     ) -> Option<ValidatedChannel> {
         let kind = match input {
-            Some(Kind::Webhook(webhook)) => return self.webhook(webhook, stored, problems),
+            Some(Kind::Webhook(webhook)) => return self.webhook(source, webhook, stored, problems),
             Some(Kind::Email(email)) => ChannelKind::Email {
                 to: ok_or_record(self.email(&email.to), problems)?,
             },
@@ -74,7 +88,7 @@ impl Checker {
                 problems.add("rotation", "is not supported here", remedy);
                 return None;
             }
-            Some(post) => self.service(&service_from_wire(post)?, stored, problems)?,
+            Some(post) => self.service(source, &service_from_wire(post)?, stored, problems)?,
             None => {
                 let remedy = format!("use one of: {}", ChannelKind::choices().join(", "));
                 problems.add("kind", NEEDS_CHANNEL_TYPE, remedy);
@@ -86,6 +100,7 @@ impl Checker {
 
     fn service(
         &self,
+        source: InputSource,
         input: &v1::ServiceChannel,
         stored: Option<&ChannelKind>,
         problems: &mut Problems,
@@ -111,7 +126,7 @@ impl Checker {
         let url = input.settings.get(URL).filter(|url| !url.is_empty());
         let url = url.map_or(service.address, String::as_str);
         let receiver = ok_or_record(
-            self.destination_url(service.name, url, was_shown.zip(kept(URL))),
+            self.destination_url(source, service.name, url, was_shown.zip(kept(URL))),
             problems,
         );
         if url.is_empty() || (url == MASK && receiver.is_none()) {
@@ -173,6 +188,7 @@ impl Checker {
     /// rejected, unless the channel already has it, so that existing channels remain editable.
     fn destination_url(
         &self,
+        source: InputSource,
         kind: &str,
         text: &str,
         kept: Option<(&String, &Sealed)>,
@@ -187,6 +203,9 @@ impl Checker {
         if let Some((_, kept)) = kept.filter(|(_, kept)| self.has_same_plaintext(kept, &url)) {
             return Ok((shown, kept.clone()));
         }
+        if source == InputSource::Undo {
+            return Ok((shown, url));
+        }
         match service::misplaced(kind, &text) {
             Some(mismatch) => Err(problem(&field, mismatch.message, mismatch.remedy)),
             None => Ok((shown, url)),
@@ -195,6 +214,7 @@ impl Checker {
 
     fn webhook(
         &self,
+        source: InputSource,
         input: &v1::WebhookChannel,
         stored: Option<&ChannelKind>,
         problems: &mut Problems,
@@ -205,7 +225,7 @@ impl Checker {
             }) => (Some((shown, url)), Some(secret)),
             Some(_) | None => (None, None),
         };
-        let url = self.destination_url("webhook", &input.url, kept_url);
+        let url = self.destination_url(source, "webhook", &input.url, kept_url);
         let secret = match (input.secret.as_str(), kept_secret) {
             (MASK | "", Some(kept)) => Ok((kept.clone(), None)),
             (MASK, None) => Err(not_stored("webhook.secret")),
@@ -227,7 +247,7 @@ impl Checker {
             .zip(kept_url)
             .is_some_and(|(new, old)| !is_same_origin(&new.0, old.0));
         let (template, headers) = ok_or_record(
-            self.template_and_headers(input, stored, has_moved),
+            self.template_and_headers(source, input, stored, has_moved),
             problems,
         )?;
         let ((shown, url), (secret, generated)) = (url?, secret?);
@@ -261,6 +281,7 @@ impl Checker {
     /// Only the headers that are stored encrypted are returned encrypted.
     fn template_and_headers(
         &self,
+        source: InputSource,
         input: &v1::WebhookChannel,
         stored: Option<&ChannelKind>,
         has_moved: bool,
@@ -293,7 +314,7 @@ impl Checker {
                     .iter()
                     .find(|(name, _)| name.eq_ignore_ascii_case("content-type"));
                 let sealed = self.encrypt_or_reuse(&input.template, kept_template);
-                let check = match kept_template == Some(&sealed) {
+                let check = match kept_template == Some(&sealed) || source == InputSource::Undo {
                     true => template::check_stored,
                     false => template::check,
                 };

@@ -134,7 +134,9 @@ fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
 #[test]
 fn a_template_that_overflows_the_stack_is_replaced_after_a_start_without_templates() {
     let (mut fixture, site) = (Fixture::start(), Target::start());
-    let template = r#"{% if data.monitor.labels.team == "db" %}{% set ns = namespace() %}
+    // Validation rejects `namespace` unless it is called under another name.
+    let template = r#"{% set namespace = namespace %}{% set create = namespace %}
+        {% if data.monitor.labels.team == "db" %}{% set ns = create() %}
         {% set ns.all = [ns] %}{{ ns.all }}{% else %}{"text": {{ title }}}{% endif %}"#;
     let (cli, receiver) = (fixture.up.cli(), &fixture.receiver);
     let (url, spare) = (receiver.url("push"), receiver.url("spare"));

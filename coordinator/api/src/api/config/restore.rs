@@ -179,7 +179,7 @@ impl Converter<'_> {
     /// are not restored.
     pub(super) fn select_restoration(&mut self, name: Option<&Name>, defined: &Defined<'_>) {
         // An undo selects its own restorations.
-        let is_undo = self.extras.removal_cause == Cause::UndoneCreation;
+        let is_undo = self.extras.is_undo();
         let is_restored = |name: &Name| {
             self.extras
                 .restored(defined.kind(), name.as_str())

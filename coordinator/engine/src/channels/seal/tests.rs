@@ -29,7 +29,7 @@ fn webhook(url: &str, template: &str, headers: &[(&str, &str)]) -> Kind {
 
 fn seal(input: &Kind, stored: Option<&ChannelKind>) -> Result<ChannelKind, String> {
     let mut problems = Problems::none();
-    let sealed = checker().seal(Some(input), stored, &mut problems);
+    let sealed = checker().seal(InputSource::User, Some(input), stored, &mut problems);
     let sealed = problems.or(sealed).map_err(|it| it.to_string())?;
     Ok(sealed.unwrap().0)
 }
@@ -102,4 +102,42 @@ fn only_a_visible_header_is_kept_when_the_host_changes() {
     assert!(seal(&moved("X-Env"), Some(&stored)).is_ok());
     let error = seal(&moved("X-Env"), None).unwrap_err();
     assert!(error.contains(NO_STORED_VALUE), "{error}");
+}
+
+#[test]
+fn namespace_is_rejected_in_every_branch_of_a_new_template() {
+    let with = |template: &str| seal(&webhook(HOOK, template, &[]), None);
+    for template in [
+        "{% set ns = namespace() %}{}",
+        "{% if type == 'other' %}{% set ns = namespace(a=1) %}{% endif %}{}",
+        "{% set namespace = namespace () %}{}",
+        "{% set namespaces = namespace(all=[]) %}{}",
+        "{% set create = namespace %}{}",
+    ] {
+        let error = with(template).unwrap_err();
+        assert!(error.contains("`selectattr`"), "{template}: {error}");
+    }
+    for template in [
+        r#"{"namespace(s)": {{ data.monitor.labels.namespace }} }"#,
+        "{% if title %}{% set namespace = 'prod' %}{% endif %}{{ namespace is string }}",
+    ] {
+        assert_eq!(with(template).err(), None, "{template}");
+    }
+    // Validation renders a stored template for every event.
+    let template = "{% set ns = namespace(count=1) %}{{ ns.count }}";
+    let stored = stored(HOOK, template, &[]);
+    for unchanged in [template, MASK] {
+        let input = webhook(HOOK, unchanged, &[]);
+        assert_eq!(seal(&input, Some(&stored)).as_ref(), Ok(&stored));
+    }
+}
+
+#[test]
+fn an_undo_restores_values_that_are_rejected_as_new_input() {
+    let url = "https://me:p%E4ss@hooks.example.com/";
+    let input = webhook(url, "{% set ns = namespace() %}{}", &[]);
+    assert!(seal(&input, None).is_err());
+    let mut problems = Problems::none();
+    let sealed = checker().seal(InputSource::Undo, Some(&input), None, &mut problems);
+    assert!(sealed.is_some() && problems.is_empty(), "{problems}");
 }

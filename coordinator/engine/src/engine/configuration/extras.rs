@@ -26,6 +26,12 @@ pub struct PlanExtras {
 }
 
 impl PlanExtras {
+    /// Whether the plan reverts a change, and so submits versions that were stored.
+    #[must_use]
+    pub fn is_undo(&self) -> bool {
+        self.removal_cause == Cause::UndoneCreation
+    }
+
     /// Restores an object in place of creating one. The configuration must define its name, and no
     /// object may have that name.
     pub fn restore(&mut self, restoration: Restoration) {
