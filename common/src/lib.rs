@@ -42,4 +42,4 @@ pub use vigilmon_model::{
     proxy, public_url, quorum, rate_limit, rdap, redact, result, scalar, schedule, server_names,
     session, shell, text, time, time_input, trace, vote,
 };
-pub use vigilmon_model::{phrase, sql_dump, zones};
+pub use vigilmon_model::{percent, phrase, sql_dump, zones};

@@ -12,6 +12,7 @@
 mod address;
 pub(super) mod bounds;
 pub mod common;
+mod new_url;
 mod query;
 mod request;
 
@@ -182,6 +183,16 @@ impl MonitorDraft {
         let mut problems = checked.err().unwrap_or_default();
         problems.add("regions", message, remedy);
         Err(problems)
+    }
+
+    /// Validates the URL by the rules for new input, unless `stored`, which the draft replaces, has the
+    /// same value.
+    pub fn check_new_url(&self, stored: Option<&MonitorSpec>, problems: &mut Problems) {
+        if let Some(kind) = &self.kind
+            && let Some((message, remedy)) = new_url::defect(kind, stored.map(|it| &it.kind))
+        {
+            problems.add(format!("{}.url", kind.as_str()), message, remedy);
+        }
     }
 
     fn check_kind(&self, known: &Known<'_>, problems: &mut Problems) -> Option<Kind> {

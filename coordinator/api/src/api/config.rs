@@ -565,6 +565,9 @@ impl Converter<'_> {
             desired.paused.extend(name.zip(paused));
             let mut nested = Problems::none();
             let draft = monitor_draft(&monitor.name, &spec, stored.as_ref(), &mut nested);
+            if !self.extras.is_undo() {
+                draft.check_new_url(stored.as_ref(), &mut nested);
+            }
             if let Some(stored) = &stored
                 && let Some(moved) = moved_secrets(stored, &spec, &draft)
             {

@@ -15,6 +15,7 @@ use vigilmon_common::notify::route::RouteNames;
 use vigilmon_common::notify::service::{self, Service, Settings, URL};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::notify::{email, template};
+use vigilmon_common::percent;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::Known as KnownToPage;
 use vigilmon_common::time::Time;
@@ -86,6 +87,7 @@ fn check_drafts(wire: v1::Configuration, now: Time, warnings: &mut Vec<String>) 
     for one in wire.monitors {
         let spec = one.spec.unwrap_or_default();
         let draft = monitor::draft_over(&one.name, &spec, None, &mut problems);
+        draft.check_new_url(None, &mut problems);
         let checked = draft.check_to_save(&known).map(|spec| {
             // The other warnings of an HTTP check are not about its URL.
             let is_http = matches!(spec.kind.as_str(), "http" | "multistep");
@@ -169,10 +171,13 @@ fn check_service(input: &v1::ServiceChannel, problems: &mut Problems) {
 fn check_url(kind: &str, text: &str, problems: &mut Problems) {
     let field = format!("{kind}.url");
     let text = service::pasted_url(text);
-    let is_http = Url::parse(&text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
-    if !is_http || text.len() > URL_MAX {
+    let is_valid = |url: &Url| matches!(url.scheme(), "http" | "https") && text.len() <= URL_MAX;
+    let Some(url) = Url::parse(&text).ok().filter(is_valid) else {
         let remedy = format!("use an http:// or https:// URL of at most {URL_MAX} bytes");
-        problems.add(field, "is not a valid URL", remedy);
+        return problems.add(field, "is not a valid URL", remedy);
+    };
+    if let Err(message) = percent::check_login(&url) {
+        problems.add(field, message, percent::DECODE_REMEDY);
     } else if let Some(problem) = service::misplaced(kind, &text) {
         problems.add(field, problem.message, problem.remedy);
     }

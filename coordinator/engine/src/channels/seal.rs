@@ -4,9 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use url::Url;
 use vigilmon_common::notify::channel::{ChannelKind, Sealed, StoredValue};
 use vigilmon_common::notify::service::{self, Service, Settings, URL};
 use vigilmon_common::notify::{SERVICES, template};
+use vigilmon_common::percent;
 use vigilmon_common::phrase::{NEEDS_CHANNEL_TYPE, NO_STORED_VALUE};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::is_masked_header;
@@ -184,8 +186,9 @@ impl Checker {
             .unwrap_or(sealed)
     }
 
-    /// Normalizes and encrypts a URL. A URL of a service that this `kind` cannot send to is
-    /// rejected, unless the channel already has it, so that existing channels remain editable.
+    /// Normalizes and encrypts a URL. A URL with a login that cannot be sent, or of a service that this
+    /// `kind` cannot send to, is rejected unless the channel already has it, so that existing channels
+    /// remain editable.
     fn destination_url(
         &self,
         source: InputSource,
@@ -205,6 +208,9 @@ impl Checker {
         }
         if source == InputSource::Undo {
             return Ok((shown, url));
+        }
+        if let Ok(Err(message)) = Url::parse(&text).map(|it| percent::check_login(&it)) {
+            return Err(problem(&field, message, percent::DECODE_REMEDY));
         }
         match service::misplaced(kind, &text) {
             Some(mismatch) => Err(problem(&field, mismatch.message, mismatch.remedy)),

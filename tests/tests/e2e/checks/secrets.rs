@@ -239,6 +239,54 @@ fn applying_a_masked_export_changes_no_secret_at_the_target_or_the_webhook() {
     assert_no_secret_in_directory(up.folder(), SECRET);
 }
 
+/// Asserts that every way of specifying a new check rejects the URL, without quoting `hunter2`.
+#[track_caller]
+fn assert_rejected(up: &Up, check_type: &str, url: &str, expected: &str) {
+    let (flag, file) = (
+        format!("--{check_type}={url}"),
+        up.folder().join("new.yaml"),
+    );
+    let monitors = json!({ "monitors": [{ "name": "new", check_type: { "url": url } }] });
+    fs::write(&file, monitors.to_string()).unwrap();
+    for command in [
+        &["monitor", "add", "new", &flag][..],
+        &["monitor", "edit", "stored", &flag],
+        &["monitor", "check", &flag],
+        &["apply", "-f", file.to_str().unwrap()],
+    ] {
+        let done = up.cli().run(command);
+        assert!(done.code != 0 && done.err.contains(expected), "{done:#?}");
+        assert!(!done.err.contains("hunter2"), "{done:#?}");
+    }
+}
+
+#[test]
+fn a_password_that_is_not_utf8_is_rejected_unless_it_is_stored() {
+    let (up, site) = (Up::start(&Options::new()), Target::start());
+    let url = |login: &str| site.url().replace("://", &format!("://{login}@"));
+    let cli = up.cli();
+    // Earlier versions stored `p%E4ss` with this replacement character.
+    cli.ok(&[
+        "monitor",
+        "add",
+        "stored",
+        "--http",
+        &url("me:p%EF%BF%BDss"),
+    ]);
+    cli.ok(&[
+        "monitor",
+        "edit",
+        "stored",
+        "--http",
+        &url("me:p%E4ss"),
+        "--basic",
+        "",
+    ]);
+    let (new, expected) = (url("me:hunter2%E4"), "not valid UTF-8");
+    assert_rejected(&up, "http", &new, expected);
+    assert_rejected(&up, "ws", &new.replace("http", "ws"), expected);
+}
+
 #[test]
 fn a_password_in_a_new_url_replaces_the_stored_one() {
     let up = Up::start(&Options::new());

@@ -27,7 +27,7 @@ use crate::text::excerpt;
 
 mod draft;
 mod extras;
-pub(super) mod parts;
+pub(in crate::monitor) mod parts;
 
 pub use super::options::{ConnectTo, DegradedLatency, IpFamily};
 pub use draft::HttpDraft;

@@ -15,6 +15,7 @@ use crate::address::AddressPolicy;
 use crate::difference::Field;
 use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::{CHECK_TYPES, SslMode};
+use crate::percent;
 use crate::problem::Problems;
 use crate::redact::Secret;
 
@@ -281,11 +282,11 @@ impl ServerUrl {
         format!(
             "{}://{}{}{}{}{}",
             self.scheme.name,
-            crate::percent::encode(user),
+            percent::encode(user),
             if user.is_empty() { "" } else { "@" },
             self.address,
             if self.path.is_empty() { "" } else { "/" },
-            crate::percent::encode(&self.path),
+            percent::encode(&self.path),
         )
     }
 }
@@ -424,10 +425,8 @@ fn place_in_address(parameter: &str) -> Option<&'static str> {
 }
 
 fn decode(what: &str, encoded: &str, max: usize) -> Result<String, Invalid> {
-    let text = percent_decode_str(encoded).decode_utf8().map_err(|_| {
-        let message = format!("the {what} in the URL is not valid UTF-8 after percent-decoding");
-        Invalid::new(message, "write `%` as `%25`")
-    })?;
+    let text = percent::decode(what, encoded)
+        .map_err(|message| Invalid::new(message, percent::DECODE_REMEDY))?;
     check_text(what, &text, max)?;
     Ok(text.into_owned())
 }

@@ -141,3 +141,20 @@ fn an_undo_restores_values_that_are_rejected_as_new_input() {
     let sealed = checker().seal(InputSource::Undo, Some(&input), None, &mut problems);
     assert!(sealed.is_some() && problems.is_empty(), "{problems}");
 }
+
+#[test]
+fn a_login_that_is_not_utf8_is_rejected_unless_the_url_is_unchanged() {
+    for (login, part) in [("me:p%E4ss", "password"), ("m%E4:pass", "username")] {
+        let url = format!("https://{login}@hooks.example.com/a");
+        let input = webhook(&url, "", &[]);
+        let error = seal(&input, None).unwrap_err();
+        assert!(
+            error.contains(&format!("the {part} in the URL is not valid UTF-8")),
+            "{error}"
+        );
+        let stored = stored(&url, "", &[]);
+        assert_eq!(seal(&input, Some(&stored)), Ok(stored));
+    }
+    let encoded = webhook("https://me:p%C3%A4ss%25E4@hooks.example.com/", "", &[]);
+    assert_eq!(seal(&encoded, None).err(), None);
+}

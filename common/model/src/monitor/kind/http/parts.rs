@@ -14,7 +14,7 @@ use crate::text::excerpt;
 /// The maximum number of headers, and of assertions of one type.
 const LIST_MAX: usize = 32;
 
-pub(super) fn take_user_info(url: &mut Url) -> Option<Basic> {
+pub(in crate::monitor) fn take_user_info(url: &mut Url) -> Option<Basic> {
     let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
     let has_user_info = !url.username().is_empty() || url.password().is_some();
     let basic = has_user_info.then(|| {
