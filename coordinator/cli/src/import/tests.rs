@@ -292,7 +292,7 @@ fn identical_warnings_share_a_line() {
 
 #[test]
 fn warnings_about_an_address_are_reported_at_import() {
-    let list = "postgres://db?port=1\nredis://hunter2@cache\nhttp://me:1/hunter2@web\nnonsense\n";
+    let list = "postgres://db?host=a\nredis://hunter2@cache\nhttp://me:1/hunter2@web\nnonsense\n";
     let finished = finish(super::list::import(list).unwrap());
     let summary = "0 imported exactly, 3 imported with changes, 1 skipped";
     assert!(finished.summary.contains(summary), "{}", finished.summary);

@@ -4,7 +4,7 @@
 use url::Url;
 
 use crate::monitor::kind::http::parts::take_user_info;
-use crate::monitor::{Kind, KindDraft};
+use crate::monitor::{Kind, KindDraft, ServerUrl};
 use crate::percent;
 
 /// A message and its remedy.
@@ -14,6 +14,9 @@ pub(super) fn defect(draft: &KindDraft, stored: Option<&Kind>) -> Option<Defect>
     match draft {
         KindDraft::Http(draft) => encoding_defect(draft.url.as_deref()?, stored),
         KindDraft::Ws(draft) => encoding_defect(draft.url.as_deref()?, stored),
+        KindDraft::Sql(draft) => port_defect(draft.url.as_deref()?, stored),
+        KindDraft::Mqtt(draft) => port_defect(draft.url.as_deref()?, stored),
+        KindDraft::Redis(draft) => port_defect(draft.url.as_deref()?, stored),
         _ => None,
     }
 }
@@ -33,4 +36,46 @@ fn encoding_defect(text: &str, stored: Option<&Kind>) -> Option<Defect> {
         stored.password == login.password && (has_valid_user || stored.user == login.user)
     });
     (!is_stored).then_some((message, percent::DECODE_REMEDY))
+}
+
+/// The check would connect to the port in the address instead.
+fn port_defect(text: &str, stored: Option<&Kind>) -> Option<Defect> {
+    let is_stored = server_url(stored).is_some_and(ServerUrl::ignores_port_parameter);
+    (ServerUrl::has_invalid_port_parameter(text) && !is_stored).then(|| {
+        let message = "the URL parameter `port` is not a valid port";
+        (message.to_owned(), "use a number from 1 to 65535")
+    })
+}
+
+fn server_url(kind: Option<&Kind>) -> Option<&ServerUrl> {
+    match kind? {
+        Kind::Sql(spec) => Some(&spec.url),
+        Kind::Mqtt(spec) => Some(&spec.url),
+        Kind::Redis(spec) => Some(&spec.url),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::monitor::SqlDraft;
+
+    #[test]
+    fn an_invalid_port_parameter_is_rejected_unless_it_is_stored() {
+        for (url, is_valid) in [
+            ("db?port=0", false),
+            ("db?Port=1,2", false),
+            ("db?port=1", true),
+            ("db?port", true),
+        ] {
+            let url = Some(url.to_owned());
+            let draft = KindDraft::from(SqlDraft {
+                url,
+                ..SqlDraft::default()
+            });
+            assert_eq!(defect(&draft, None).is_none(), is_valid);
+            assert_eq!(defect(&draft, Some(&draft.check(None).unwrap())), None);
+        }
+    }
 }

@@ -4,6 +4,7 @@
 //! URL may belong to a password, so errors do not quote it.
 
 use std::fmt;
+use std::num::NonZeroU16;
 
 use percent_encoding::percent_decode_str;
 
@@ -141,6 +142,17 @@ impl ServerUrl {
         modes.contains(&SslMode::Disable) && modes.iter().any(|mode| mode.requires_tls())
     }
 
+    /// Whether an unvalidated URL has a parameter `port` whose value is not a port.
+    pub(in crate::monitor) fn has_invalid_port_parameter(text: &str) -> bool {
+        let is_invalid = |(name, value): &(&str, &str)| parts::is_port(name) && !value.is_empty();
+        Parts::split(text).is_ok_and(|parts| parts.parameters.iter().any(is_invalid))
+    }
+
+    /// Whether the parameter `port` was specified, and has no effect.
+    pub(in crate::monitor) fn ignores_port_parameter(&self) -> bool {
+        self.ignored.iter().any(|name| parts::is_port(name))
+    }
+
     fn parse(
         syntax: &UrlSyntax,
         text: &str,
@@ -166,7 +178,7 @@ impl ServerUrl {
         // A scheme cannot express optional TLS.
         let is_used = |mode: SslMode| secure.is_none() || !mode.has_fallback();
         let ignored = ignored_parameters(&parts.parameters, is_used)?;
-        let mut address = syntax.address(parts.host_and_port, scheme.port)?;
+        let mut address = syntax.address(&parts, scheme.port)?;
         // The suffix of a SQL scheme is usually the name of a driver.
         let mut suffixes = parts.scheme.unwrap_or_default().split('+').skip(1);
         if suffixes.any(|suffix| match suffix.to_ascii_lowercase().as_str() {
@@ -333,7 +345,8 @@ impl UrlSyntax {
             })
     }
 
-    fn address(&self, text: &str, default_port: u16) -> Result<HostPort, Invalid> {
+    fn address(&self, parts: &Parts<'_>, default_port: u16) -> Result<HostPort, Invalid> {
+        let text = parts.host_and_port;
         if text.contains('=') {
             return Err(self.invalid("key=value connection strings are not supported"));
         }
@@ -359,6 +372,7 @@ impl UrlSyntax {
             "" => Some(default_port),
             port => port.parse().ok().filter(|port| *port != 0),
         };
+        let port = port.map(|own| parts.port.map_or(own, NonZeroU16::get));
         // The errors of `HostPort` quote the host.
         let address = HostPort::from_parts("url", host, port.unwrap_or(1), &mut Problems::none());
         match (address, port) {

@@ -87,7 +87,7 @@ fn unused_parts_cause_a_warning_without_their_values() {
         ("smtp", "smtps://mx?secure=false", "the parameter `secure`"),
         ("smtp", "imap://mx", "consider the `imap` check type"),
         ("redis", "redis+cluster://db", "suffix"),
-        ("postgres", "db?port=1&host=hunter2", "`port` is ignored; move its value into the address"),
+        ("postgres", "db?port=1&host=hunter2", "`host` is ignored; move its value into the address"),
         ("postgres", "db?dbname=hunter2&a=1", "`a` is ignored; remove it"),
         ("redis", "redis://db?db=99", "`db` is ignored; move its value"),
         ("ssh", "git@host:22", "the login"),

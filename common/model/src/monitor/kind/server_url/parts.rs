@@ -3,6 +3,8 @@
 //! A standard URL parser ends the user info at the first `/`, `?` or `#`. It would take the rest of an
 //! unencoded password for the path, which is displayed. Here the user info ends at the last `@`.
 
+use std::num::NonZeroU16;
+
 use percent_encoding::percent_decode_str;
 
 use super::{ENCODING_REMEDY, Invalid};
@@ -16,8 +18,10 @@ pub(super) struct Parts<'a> {
     pub(super) user: &'a str,
     pub(super) password: Option<&'a str>,
     pub(super) host_and_port: &'a str,
+    /// The parameter `port`, which overrides the port in the address.
+    pub(super) port: Option<NonZeroU16>,
     pub(super) path: &'a str,
-    /// The query parameters other than `user` and `password`.
+    /// The query parameters other than `user`, `password` and a valid `port`.
     pub(super) parameters: Vec<(&'a str, &'a str)>,
 }
 
@@ -51,6 +55,7 @@ impl<'a> Parts<'a> {
             user,
             password,
             host_and_port,
+            port: None,
             path,
             parameters: Vec::new(),
         };
@@ -82,6 +87,10 @@ impl<'a> Parts<'a> {
                 self.password = Some(value);
             } else if is_user(name) {
                 self.user = value;
+            } else if is_port(name)
+                && let Ok(port) = value.parse()
+            {
+                self.port = Some(port);
             } else {
                 self.parameters.push((name, value));
             }
@@ -134,6 +143,10 @@ fn is_user(name: &str) -> bool {
 
 fn is_password(name: &str) -> bool {
     name.eq_ignore_ascii_case("password")
+}
+
+pub(super) fn is_port(name: &str) -> bool {
+    name.eq_ignore_ascii_case("port")
 }
 
 fn ambiguous(character: char) -> Invalid {

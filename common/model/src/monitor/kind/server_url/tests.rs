@@ -26,6 +26,10 @@ fn common_forms_are_normalized_and_lose_their_password() {
     #[rustfmt::skip] // one case per row
     let cases = [
         ("db", "postgres://db:5432", ""),
+        ("postgres://db/shop?port=6432", "postgres://db:6432/shop", ""),
+        ("postgres://db:1?password=pw&PORT=2", "postgres://db:2", "pw"),
+        ("postgres://db/shop?port", "postgres://db:5432/shop?port", ""),
+        ("postgres://db?port=1,2", "postgres://db:5432?port", ""),
         ("me:pw@db:6432/shop", "postgres://me@db:6432/shop", "pw"),
         ("\u{feff} \"PostgreSQL://me@DB/shop/\"\r\n", "postgres://me@db:5432/shop", ""),
         ("postgresql+psycopg://me:@db:/", "postgres://me@db:5432", ""),
