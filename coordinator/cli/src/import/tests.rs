@@ -294,8 +294,11 @@ fn identical_warnings_share_a_line() {
 fn warnings_about_an_address_are_reported_at_import() {
     let list = "postgres://db?host=a\nredis://hunter2@cache\nhttp://me:1/hunter2@web\nnonsense\n";
     let finished = finish(super::list::import(list).unwrap());
-    let summary = "0 imported exactly, 3 imported with changes, 1 skipped";
+    let summary = "0 imported exactly, 2 imported with changes, 2 skipped";
     assert!(finished.summary.contains(summary), "{}", finished.summary);
-    assert!(!finished.warnings.concat().contains("hunter2"));
-    assert!(finished.warnings[3].starts_with("skipped: line 4: "));
+    let warnings = finished.warnings.concat();
+    assert!(!warnings.contains("hunter2"));
+    for expected in ["redis://:PASSWORD@HOST", "skipped: line 4: "] {
+        assert!(warnings.contains(expected), "{warnings}");
+    }
 }

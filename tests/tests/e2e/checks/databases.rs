@@ -266,7 +266,7 @@ fn redis_is_checked_and_its_password_stays_secret() {
     let mut cases = vec![
         Case::up(&[flag, &url(&login, "/3")]),
         Case::up(&[flag, &url("mon:pw", "/0")]),
-        Case::up(&[flag, &url("open:", "")]),
+        Case::up(&[flag, &url("open:any", "")]),
         Case::down(&[flag, &url(":", "")], "auth_failed").containing("NOAUTH"),
         Case::down(&[flag, &url(":hunter3", "")], "auth_failed").containing("WRONGPASS").without("hunter"),
         Case::down(&[flag, &url(&login, "/99")], "redis_reply").containing("out of range"),

@@ -66,6 +66,9 @@ impl Sample {
             _ if check_type == "script" => Some(format!("--param=server={address}")),
             _ => None,
         });
+        if check_type == "redis" && !matches!(key.name, "url" | "password") {
+            flags.push("--password=other".to_owned());
+        }
         let name = format!("{check_type}.{}", key.name);
         Some(Self { name, flags })
     }
@@ -285,6 +288,27 @@ fn a_password_that_is_not_utf8_is_rejected_unless_it_is_stored() {
     let (new, expected) = (url("me:hunter2%E4"), "not valid UTF-8");
     assert_rejected(&up, "http", &new, expected);
     assert_rejected(&up, "ws", &new.replace("http", "ws"), expected);
+}
+
+#[test]
+fn a_redis_username_without_a_password_is_rejected_unless_it_is_stored() {
+    let up = Up::start(&Options::new());
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = server.local_addr().unwrap();
+    let url = |login: &str| format!("redis://{login}@{address}");
+    let cli = up.cli();
+    cli.ok(&["monitor", "add", "stored", "--redis", &url("open:any")]);
+    cli.ok(&["monitor", "edit", "stored", "--password", ""]);
+    let exported = cli.ok(&["export"]);
+    assert_rejected(&up, "redis", &url("hunter2"), "nopass");
+
+    cli.ok(&["monitor", "edit", "stored", "--redis", &url("default")]);
+    let changes = cli.rows(&["changes"]);
+    cli.ok(&["undo", changes[0]["id"].as_str().unwrap()]);
+    let file = up.folder().join("all.yaml");
+    fs::write(&file, exported).unwrap();
+    let applied = cli.ok(&["apply", "-f", file.to_str().unwrap()]);
+    assert_eq!(applied, "no changes\n");
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use url::Url;
 
 use crate::monitor::kind::http::parts::take_user_info;
-use crate::monitor::{Kind, KindDraft, ServerUrl};
+use crate::monitor::{Kind, KindDraft, RedisDraft, ServerUrl};
 use crate::percent;
 
 /// A message and its remedy.
@@ -16,8 +16,20 @@ pub(super) fn defect(draft: &KindDraft, stored: Option<&Kind>) -> Option<Defect>
         KindDraft::Ws(draft) => encoding_defect(draft.url.as_deref()?, stored),
         KindDraft::Sql(draft) => port_defect(draft.url.as_deref()?, stored),
         KindDraft::Mqtt(draft) => port_defect(draft.url.as_deref()?, stored),
-        KindDraft::Redis(draft) => port_defect(draft.url.as_deref()?, stored),
-        _ => None,
+        KindDraft::Redis(draft) => {
+            port_defect(draft.url.as_deref()?, stored).or_else(|| username_defect(draft, stored))
+        }
+        KindDraft::Tcp(_)
+        | KindDraft::Tls(_)
+        | KindDraft::Udp(_)
+        | KindDraft::Ssh(_)
+        | KindDraft::Mail(_)
+        | KindDraft::Ping(_)
+        | KindDraft::Dns(_)
+        | KindDraft::Domain(_)
+        | KindDraft::Grpc(_)
+        | KindDraft::Script(_)
+        | KindDraft::Multistep(_) => None,
     }
 }
 
@@ -47,12 +59,36 @@ fn port_defect(text: &str, stored: Option<&Kind>) -> Option<Defect> {
     })
 }
 
+/// A password would be displayed as the username.
+fn username_defect(draft: &RedisDraft, stored: Option<&Kind>) -> Option<Defect> {
+    let spec = draft.check(None).ok()?;
+    let is_stored = server_url(stored).is_some_and(|it| it.user == spec.url.user);
+    (spec.has_username_only() && !is_stored).then(|| {
+        let message = "the URL has a username, which is not secret, and no password";
+        let remedy = "if it is the password, use redis://:PASSWORD@HOST; otherwise specify a password \
+                      too (a user with `nopass` accepts any)";
+        (message.to_owned(), remedy)
+    })
+}
+
 fn server_url(kind: Option<&Kind>) -> Option<&ServerUrl> {
     match kind? {
         Kind::Sql(spec) => Some(&spec.url),
         Kind::Mqtt(spec) => Some(&spec.url),
         Kind::Redis(spec) => Some(&spec.url),
-        _ => None,
+        Kind::Http(_)
+        | Kind::Ws(_)
+        | Kind::Tcp(_)
+        | Kind::Tls(_)
+        | Kind::Udp(_)
+        | Kind::Ssh(_)
+        | Kind::Mail(_)
+        | Kind::Ping(_)
+        | Kind::Dns(_)
+        | Kind::Domain(_)
+        | Kind::Grpc(_)
+        | Kind::Script(_)
+        | Kind::Multistep(_) => None,
     }
 }
 

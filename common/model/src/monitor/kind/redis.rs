@@ -95,6 +95,13 @@ impl RedisDraft {
     }
 }
 
+impl RedisSpec {
+    /// Whether the username may be a password: redis-cli and some libraries read `redis://TEXT@HOST` as one.
+    pub(in crate::monitor) fn has_username_only(&self) -> bool {
+        !matches!(self.url.user.as_str(), "" | "default") && self.url.password.is_empty()
+    }
+}
+
 impl ServerCheck for RedisSpec {
     fn names(&self) -> Names {
         names!("redis")
@@ -126,8 +133,8 @@ impl ServerCheck for RedisSpec {
 
     fn own_warnings(&self) -> Vec<String> {
         let mut warnings = self.url.warnings_with_tls();
-        // redis-cli and some libraries read `redis://TEXT@HOST` as a password.
-        if !matches!(self.url.user.as_str(), "" | "default") && self.url.password.is_empty() {
+        // Only a stored username gets here, because a new one is rejected.
+        if self.has_username_only() {
             let warning = "the text before `@` is used as a username, which is not secret; if it \
                            is a password, use redis://:PASSWORD@HOST";
             warnings.push(warning.to_owned());
