@@ -136,7 +136,7 @@ impl Budgets {
 
 /// One monitor's allowance per agent, stored as the time at which it is fully replenished.
 #[derive(Debug, Default)]
-pub struct Allowance(Vec<(AgentId, Duration)>);
+pub struct Allowance(Box<[(AgentId, Duration)]>);
 
 impl Allowance {
     /// Takes one of an agent's `requests`, if any is left. `now` is monotonic.
@@ -151,8 +151,12 @@ impl Allowance {
         let full_at = used.map_or(now, |&(_, at)| at.max(now)) + interval.min(REGAIN_WITHIN);
         let is_granted = full_at <= now + interval.min(REGAIN_WITHIN) * requests;
         if is_granted {
-            self.0.retain(|&(other, at)| other != agent && at > now);
-            self.0.push((agent, full_at));
+            let others = self
+                .0
+                .iter()
+                .copied()
+                .filter(|&(other, at)| other != agent && at > now);
+            self.0 = others.chain([(agent, full_at)]).collect();
         }
         is_granted
     }
