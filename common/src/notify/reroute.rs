@@ -6,7 +6,8 @@
 //! - A channel that now matches and was not notified receives `incident.opened`, unless a silence
 //!   or a dependency holds it. This also applies to an acknowledged incident.
 //! - Default routing adds channels only if none was notified. Otherwise, replacing the last route
-//!   would send every open incident to every channel. Channels on duty are always added.
+//!   would send every open incident to every channel. Until the incident is acknowledged, a channel
+//!   that cannot deliver does not count as notified. Channels on duty are always added.
 //! - A change of duty in a rotation is such an edit. See [`handoff`].
 //! - Missing escalation steps and reminders are scheduled, and those that are now due earlier are
 //!   replaced. Steps count from the start of the incident, so an overdue step fires immediately.
@@ -201,7 +202,8 @@ fn openings(
 ) -> Vec<OutboxEntry> {
     // Default routing does not send an old outage to each new channel. A call channel that is older
     // than the incident was usually left out because of a lower severity, which may have been raised.
-    let is_limited = is_default_routed(incident, notify, routing) && !is_unreported(incident);
+    let is_limited =
+        is_default_routed(incident, notify, routing) && !is_unreported(incident, routing);
     let is_older_call = |it: &Channel| it.kind.is_call() && it.created_at < incident.decided_at;
     if is_limited && !routing.has_rotations() && !routing.channels.values().any(is_older_call) {
         return Vec::new();
@@ -255,19 +257,22 @@ fn is_default_routed(incident: &Incident, notify: &[ChannelId], routing: &Routin
         .any(|(_, by)| matches!(by, SelectionRule::Default))
 }
 
-/// Whether no channel was notified, and no acknowledgment canceled a held notification.
-fn is_unreported(incident: &Incident) -> bool {
-    let is_canceled = incident.status == IncidentStatus::Acknowledged
-        && incident
-            .scheduled
-            .rows
-            .iter()
-            .any(|entry| entry.kind == ScheduledKind::Held);
-    !is_canceled
-        && !incident
-            .told
-            .iter()
-            .any(|it| steps::is_notified(incident, it.channel))
+/// Whether no channel that can deliver was notified or sent a copy. After an acknowledgment, any
+/// notified channel counts, and so does a held notification that it canceled.
+fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
+    let scheduled = &incident.scheduled;
+    let listed = incident.told.iter().map(|it| it.channel);
+    let mut notified = listed.filter(|it| steps::is_notified(incident, *it));
+    if incident.status == IncidentStatus::Acknowledged {
+        return notified.next().is_none()
+            && scheduled
+                .rows
+                .iter()
+                .all(|it| it.kind != ScheduledKind::Held);
+    }
+    let copied = scheduled.handoffs.copies.iter().map(|(to, _)| *to);
+    let case = Case::of(incident);
+    !notified.chain(copied).any(|it| routing.delivers(it, &case))
 }
 
 pub(super) fn missing_steps(

@@ -322,6 +322,59 @@ fn without_routes_only_the_first_channel_is_notified_of_an_open_incident() {
     assert_eq!(outage.reroute(), 0);
 }
 
+/// Default routing has notified channel 1. Channel 2 is added six minutes later.
+fn with_a_later_channel(is_acknowledged: bool) -> Outage {
+    let mut outage = Outage::new(Vec::new());
+    outage.routing = routing(&[1], Vec::new());
+    outage.transition(Opened);
+    if is_acknowledged {
+        outage.transition(Acknowledged);
+    }
+    outage.until(6);
+    outage.routing = routing(&[1, 2], Vec::new());
+    assert_eq!(outage.reroute(), 0);
+    outage
+}
+
+#[test]
+fn the_replacement_of_a_broken_channel_receives_an_unacknowledged_incident_once() {
+    let faults: [fn(&mut Routing); 4] = [
+        |it| it.failing.extend([channel_id(1)]),
+        |it| it.channels.retain(|id, _| *id != channel_id(1)),
+        |it| it.channels.get_mut(&channel_id(1)).unwrap().disabled = Some("410".to_owned()),
+        |it| {
+            it.failing.insert(channel_id(1));
+            it.channels.get_mut(&channel_id(1)).unwrap().fallback = Some(channel_id(2));
+        },
+    ];
+    for fault in faults {
+        for (is_acknowledged, expected) in
+            [(false, &[("opened", 6), ("resolved", 9)][..]), (true, &[])]
+        {
+            let mut outage = with_a_later_channel(is_acknowledged);
+            fault(&mut outage.routing);
+            outage.reroute();
+            outage
+                .routing
+                .channels
+                .extend(routing(&[3], Vec::new()).channels);
+            assert_eq!(outage.reroute(), 0);
+            outage.until(9);
+            outage.transition(Resolved);
+            assert_eq!(outage.sent(2), expected);
+        }
+    }
+}
+
+#[test]
+fn a_working_fallback_channel_with_a_copy_counts_as_notified() {
+    let mut outage = with_a_later_channel(false);
+    outage.routing.failing.insert(channel_id(1));
+    let copies = &mut outage.incident.scheduled.handoffs.copies;
+    copies.insert((channel_id(2), channel_id(1)));
+    assert_eq!(outage.reroute(), 0);
+}
+
 proptest! {
     #[test]
     fn after_any_edits_each_matching_channel_has_one_opening_and_one_resolution(
