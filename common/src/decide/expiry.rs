@@ -69,6 +69,20 @@ impl MonitorState {
             .retain(|(date, _)| *date != expires_at);
     }
 
+    /// Whether any warning about an expiry, a renewal or a revocation is recorded.
+    #[must_use]
+    pub fn has_warned_of_expiry(&self) -> bool {
+        !self.durable.warned.certificates.is_empty()
+    }
+
+    /// Lets the next result repeat each of those warnings that still applies. Store the durable state afterward.
+    pub fn rearm_expiry_warnings(&mut self) {
+        self.durable.warned.certificates.clear();
+        for voter in &mut self.voters {
+            voter.expiry_due = Time::EPOCH;
+        }
+    }
+
     /// The earliest expiry among those that the connected agents reported recently. A disconnected
     /// agent may have missed a renewal.
     pub(super) fn earliest_expiry(&self) -> Option<&Expiry> {

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use vigilmon_model::id::{ChannelId, MonitorId};
 use vigilmon_model::identity::notification_key;
-use vigilmon_model::monitor::{MonitorSpec, Severity};
+use vigilmon_model::monitor::{CompactSpec, MonitorSpec, Severity};
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
@@ -138,6 +138,28 @@ pub(super) fn outage_routes<'a>(
     let mut routes = picks(&outage, &[], routing);
     routes.retain(|(to, by)| asks_for(by.events(), event::OPENED) && routing.accepts(*to, warning));
     routes
+}
+
+/// Whether an enabled channel would receive a monitor's expiry warning, directly or as a fallback.
+/// Silenced and failing channels count, because their entries wait in the outbox.
+#[must_use]
+pub fn has_expiry_recipient(spec: &CompactSpec, routing: &Routing) -> bool {
+    let case = Case {
+        warning: Some(expiry_event(spec.kind.is_domain())),
+        ..Case::outage(&spec.name, &spec.labels, spec.severity.lower())
+    };
+    let receives = |id: ChannelId| {
+        let is_enabled = routing
+            .channels
+            .get(&id)
+            .is_some_and(|it| it.disabled.is_none());
+        is_enabled && routing.is_recipient(id) && !routing.skips(id, &case)
+    };
+    let mut selected = picks(&case, &spec.notify, routing);
+    selected.extend(outage_routes(&case, spec.severity, routing));
+    selected
+        .iter()
+        .any(|&(id, _)| receives(id) || routing.fallback(id).is_some_and(receives))
 }
 
 /// The name of a monitor's expiry warnings in a route's `event` list.
@@ -262,6 +284,7 @@ mod tests {
         START, channel_id, http_monitor, incident, route, routing, service_channel,
     };
     use vigilmon_model::id::{Epoch, WarningId};
+    use vigilmon_model::monitor::CompactMonitor;
     use vigilmon_model::outcome::{Reason, ReasonCode};
 
     const SLOW: WarningAbout = WarningAbout::Degraded {
@@ -320,6 +343,58 @@ mod tests {
             .map(|event_name| (*event_name).to_owned())
             .collect();
         route
+    }
+
+    #[test]
+    fn an_expiry_warning_has_a_recipient_exactly_if_it_has_an_entry() {
+        let mut outcomes = BTreeSet::new();
+        let lists = [
+            None,
+            Some(event::OPENED),
+            Some(event::CERTIFICATE_EXPIRING),
+            Some(event::DEGRADED),
+        ];
+        // Channel 2 skips warnings.
+        for (listed, to) in lists.into_iter().flat_map(|it| [(it, 1), (it, 2)]) {
+            let routes = listed.map(|it| route_with_events(1, &[to], &[it]));
+            let mut routing = routing(&[1], Vec::from_iter(routes));
+            routing
+                .channels
+                .insert(channel_id(2), service_channel(2, &PAGERDUTY));
+            for notify in [None, Some(1), Some(2)] {
+                let mut monitor = http_monitor("https://api.example.com");
+                monitor.spec.notify = Vec::from_iter(notify.map(channel_id));
+                let planned = entries(&warning(EXPIRING, &[]), &monitor.spec, &routing, &mut || 1);
+                let has_recipient =
+                    has_expiry_recipient(&CompactMonitor::from(&monitor).spec, &routing);
+                assert_eq!(
+                    has_recipient,
+                    !planned.is_empty(),
+                    "{listed:?} {to} {notify:?}"
+                );
+                outcomes.insert(has_recipient);
+            }
+        }
+        assert_eq!(outcomes.len(), 2);
+    }
+
+    #[test]
+    fn an_expiry_warning_needs_an_enabled_recipient_that_does_not_skip_it() {
+        let monitor = CompactMonitor::from(&http_monitor("https://api.example.com"));
+        let has_recipient = |routing: &Routing| has_expiry_recipient(&monitor.spec, routing);
+        let (first, second) = (channel_id(1), channel_id(2));
+        let outages = route_with_events(1, &[1], &[event::OPENED]);
+        let mut routing = routing(&[1, 2], vec![outages]);
+        routing.failing.insert(first);
+        assert!(has_recipient(&routing));
+        routing.channels.get_mut(&first).unwrap().disabled = Some("410".to_owned());
+        assert!(!has_recipient(&routing));
+        routing.channels.get_mut(&first).unwrap().fallback = Some(second);
+        assert!(has_recipient(&routing));
+        routing
+            .channels
+            .insert(second, service_channel(2, &PAGERDUTY));
+        assert!(!has_recipient(&routing));
     }
 
     #[test]

@@ -53,6 +53,7 @@ const STEPS_WARM_UP: Duration = Duration::from_secs(90);
 const WATERMARK_INTERVAL: Duration = Duration::from_secs(30);
 
 mod dependencies;
+mod expiry;
 mod holds;
 mod inputs;
 mod message;
@@ -60,6 +61,7 @@ mod page_updates;
 mod reroute;
 
 use dependencies::Rechecks;
+use expiry::UnroutedExpiries;
 pub(crate) use message::{
     AgentStatusChange, ShardMessage, agent_issues, expiring, histories, views,
 };
@@ -152,6 +154,7 @@ pub(crate) struct Owner {
     summary_requested: HashSet<AgentId>,
     quarantined: Vec<Region>,
     reroutes: Reroutes,
+    unrouted_expiries: UnroutedExpiries,
     dependents: Dependents,
     rechecks: Rechecks,
     /// Monitors that were removed, or whose [`Verified`] state has changed.
@@ -187,6 +190,7 @@ impl Owner {
             summary_requested: HashSet::new(),
             quarantined: Vec::new(),
             reroutes: Reroutes::default(),
+            unrouted_expiries: UnroutedExpiries::default(),
             rechecks: Rechecks::default(),
             unpublished: Vec::new(),
             new_reasons: Vec::new(),
@@ -222,6 +226,10 @@ impl Owner {
         project
             .statuses
             .put([(watched.monitor.id, watched.summary)]);
+        if watched.state.has_warned_of_expiry() {
+            self.unrouted_expiries
+                .warned(&watched.monitor, &project.routing());
+        }
         self.monitors.insert(watched.monitor.id, Box::new(watched));
     }
 
@@ -277,6 +285,7 @@ impl Owner {
         }
         let ticket = self.store(&results).await?;
         let now = self.now();
+        self.rearm_expiry_warnings(&mut out);
         for result in &results {
             if let Some(watched) = self.monitors.get(&result.result.monitor) {
                 match result.result.outcome.is_down() {
@@ -351,6 +360,7 @@ impl Owner {
             summary_requested: _,
             quarantined: _,
             reroutes: _,
+            unrouted_expiries: _,
             dependents: _,
             rechecks: _,
             unpublished,
@@ -480,12 +490,21 @@ impl Owner {
                     watched.state.complete(committed);
                 }
                 Effect::Warning(warning) => {
-                    let notified = out.warning(&self.context, &watched.monitor.expand(), &warning);
+                    let routing = out.routing(&self.context, project);
+                    let monitor = watched.monitor.expand();
+                    let notified = out.warning(&self.context, &routing, &monitor, &warning);
                     watched.state.warned(&warning, notified);
-                    // `commit` stores the warnings that are still open again.
-                    if matches!(warning.about, WarningAbout::DegradedCleared { .. }) {
-                        let remove = |kind| Change::of_partial_warning(id, kind, None);
-                        out.changes.extend(PartialFailure::ALL.map(remove));
+                    match warning.about {
+                        WarningAbout::Degraded { .. } => {}
+                        // `commit` stores the warnings that are still open again.
+                        WarningAbout::DegradedCleared { .. } => {
+                            let remove = |kind| Change::of_partial_warning(id, kind, None);
+                            out.changes.extend(PartialFailure::ALL.map(remove));
+                        }
+                        WarningAbout::CertificateExpiring { .. }
+                        | WarningAbout::DomainExpiring { .. } => {
+                            self.unrouted_expiries.warned(&watched.monitor, &routing);
+                        }
                     }
                 }
                 Effect::Status { .. } => out.changed(project),

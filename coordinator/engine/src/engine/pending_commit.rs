@@ -113,13 +113,13 @@ impl PendingCommit {
     pub(crate) fn warning(
         &mut self,
         context: &EngineContext,
+        routing: &Routing,
         monitor: &Monitor,
         warning: &Warning,
     ) -> Vec<ChannelId> {
         let id = monitor.id;
-        let routing = self.routing(context, monitor.project);
         let mut next = || context.outbox_ids.next();
-        let entries = warnings::entries(warning, &monitor.spec, &routing, &mut next);
+        let entries = warnings::entries(warning, &monitor.spec, routing, &mut next);
         tracing::info!(
             monitor = %id,
             event = warning.about.event_type(),

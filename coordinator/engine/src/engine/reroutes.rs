@@ -1,5 +1,5 @@
-//! Tracks the open incidents to which an owner has yet to apply a configuration change. The rules
-//! are in [`vigilmon_common::notify::reroute`].
+//! Tracks the monitors to which an owner has yet to apply a configuration change. The rules for open
+//! incidents are in [`vigilmon_common::notify::reroute`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::directory::Directory;
 /// How long a due notification is postponed while its incident cannot be evaluated.
 pub(super) const POSTPONE: Duration = Duration::from_secs(2);
 
-/// The monitors or heartbeats whose open incidents must be rerouted.
+/// The monitors or heartbeats whose recipients must be evaluated again.
 #[derive(Default)]
 pub(super) struct Reroutes {
     /// `None` after a start, because a crash may have interrupted a change.

@@ -23,6 +23,7 @@ mod ack_links;
 mod archive;
 mod channels;
 mod dependencies;
+mod expiry;
 mod intermittent;
 mod maintenance;
 mod open_incidents;
