@@ -4,9 +4,8 @@
 //! [`PROBE_AFTER`]. The others keep their backoff until a delivery expedites them. The earlier time is
 //! saved with the entry, so probing continues after a restart.
 //!
-//! A service that responds with a temporary error is probed too. That interval grows with the duration of
-//! the failure, because a service that acts and then returns an error gets a duplicate from each probe.
-//! Timeouts and redirects keep their backoff, because the service is more likely to have acted.
+//! A service that times out or responds with a temporary error is probed too. That interval grows with the
+//! duration of the failure, because a service that acts and then fails gets a duplicate from each probe.
 
 use std::time::Duration;
 
@@ -100,14 +99,12 @@ pub(super) fn probe_interval(failure: &Failure, failing_for: Duration) -> Option
     is_temporary_error(failure).then(|| PROBE_AFTER.max(failing_for / ERROR_DIVISOR))
 }
 
-/// HTTP 401, 403, 404, 429 and 5xx, and SMTP 4xx, unless the service has specified when to retry.
+/// Whether a failure may end without an edit, and the service has not specified when to retry.
 fn is_temporary_error(failure: &Failure) -> bool {
     match failure.kind {
         FailureKind::ServerError => failure.retry_after.is_none(),
         // Vigilmon itself adds a short pause to the 429 of a paging service.
-        FailureKind::Transient => {
-            failure.is_client_error && failure.retry_after <= Some(PROBE_AFTER)
-        }
+        FailureKind::Transient => failure.retry_after <= Some(PROBE_AFTER),
         FailureKind::Unreachable
         | FailureKind::Rejected
         | FailureKind::Doubtful

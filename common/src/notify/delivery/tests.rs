@@ -169,6 +169,11 @@ fn timeout() -> DeliveryOutcome {
     DeliveryOutcome::Failed(Failure::transient("no response"))
 }
 
+/// A failure after which only the backoff applies.
+fn unprobed_error() -> DeliveryOutcome {
+    DeliveryOutcome::of_status(503, Some(Duration::ZERO))
+}
+
 fn permanent_failure() -> DeliveryOutcome {
     DeliveryOutcome::Failed(Failure::new(FailureKind::Permanent, "no such mailbox"))
 }
@@ -230,14 +235,14 @@ fn a_recovered_channel_receives_all_pending_entries() {
     fixture.random = u64::MAX;
     fixture.add(vec![opened(1, 1, B), opened(2, 2, B)]);
     for id in [1, 2] {
-        fixture.finish(id, timeout());
+        fixture.finish(id, unprobed_error());
     }
     // Entry 1 fails until its backoff is long. Then entry 2 is delivered.
     let mut tried = Vec::new();
     while tried != [2] || fixture.stored[&1].attempts < 8 {
         tried = tried
             .into_iter()
-            .flat_map(|id| fixture.finish(id, timeout()))
+            .flat_map(|id| fixture.finish(id, unprobed_error()))
             .collect();
         if tried.is_empty() {
             tried = fixture.wait(1);

@@ -1,6 +1,8 @@
 //! Retries that do not wait for their backoff.
 
 use super::*;
+use crate::notify::service::twilio_call::TWILIO_CALL;
+use crate::notify::testkit::service_channel;
 
 /// Yields the longest backoff once the limit is one hour.
 const LONGEST: u64 = 3_595_000;
@@ -48,11 +50,6 @@ fn an_unreachable_channel_gets_one_probe_at_a_time_also_after_a_restart() {
 }
 
 #[test]
-fn a_probe_without_a_response_keeps_the_backoff() {
-    assert_eq!(run(&mut failed(2, &unreachable()), 600, &timeout()), [30]);
-}
-
-#[test]
 fn probes_do_not_lengthen_the_backoff_of_a_later_error() {
     let mut fixture = Fixture::new();
     fixture.random = LONGEST;
@@ -65,7 +62,7 @@ fn probes_do_not_lengthen_the_backoff_of_a_later_error() {
 }
 
 #[test]
-fn server_errors_do_not_lengthen_the_backoff_of_a_later_timeout() {
+fn server_errors_do_not_lengthen_the_backoff_of_a_later_rejection() {
     let error = DeliveryOutcome::of_status(502, None);
     let mut fixture = Fixture::new();
     fixture.random = LONGEST;
@@ -73,7 +70,7 @@ fn server_errors_do_not_lengthen_the_backoff_of_a_later_timeout() {
         fixture.finish(id, error.clone());
     }
     run(&mut fixture, 900, &error);
-    let attempts = run(&mut fixture, 200, &timeout());
+    let attempts = run(&mut fixture, 200, &DeliveryOutcome::of_status(400, None));
     assert!(attempts.len() >= 2, "{attempts:?}");
 }
 
@@ -95,7 +92,7 @@ fn a_probe_waits_for_retry_after() {
 #[test]
 fn a_new_entry_expedites_only_the_head_of_its_line_and_respects_retry_after() {
     for (pause, expected) in [(None, 5), (Some(Duration::from_secs(300)), 300)] {
-        let error = timeout().with_retry_after(pause);
+        let error = unprobed_error().with_retry_after(pause);
         let mut fixture = failed(2, &error);
         assert_eq!(fixture.add(vec![resolved(3, 1, B)]), NONE);
         assert_eq!(run(&mut fixture, 310, &error), [expected]);
@@ -144,9 +141,36 @@ fn temporary_rejections_are_probed_like_server_errors() {
 }
 
 #[test]
-fn redirects_timeouts_and_rejected_content_keep_their_backoff() {
-    for status in [302, 400, 408] {
-        let error = DeliveryOutcome::of_status(status, None);
+fn timeouts_and_redirects_are_probed_like_server_errors() {
+    let schedule = |error: &DeliveryOutcome| run(&mut failed(2, error), 2_700, error);
+    let expected = schedule(&DeliveryOutcome::of_status(502, None));
+    let http = [302, 408].map(|status| DeliveryOutcome::of_status(status, None));
+    for error in http.into_iter().chain([timeout()]) {
+        assert_eq!(schedule(&error), expected, "{error:?}");
+    }
+}
+
+#[test]
+fn rejected_content_and_a_long_retry_after_keep_their_backoff() {
+    for (status, pause) in [(400, None), (408, Some(Duration::from_secs(60)))] {
+        let error = DeliveryOutcome::of_status(status, pause);
         assert_eq!(run(&mut failed(1, &error), 600, &error), NONE, "{status}");
     }
+}
+
+#[test]
+fn calls_that_time_out_are_probed_a_minute_apart() {
+    let (mut fixture, channel) = (Fixture::new(), service_channel(B, &TWILIO_CALL));
+    fixture
+        .machine
+        .configure_channel(channel.id, Some(&channel));
+    fixture.random = LONGEST;
+    let entry = OutboxEntry {
+        attempts: 10,
+        ..opened(1, 1, B)
+    };
+    for id in fixture.add(vec![entry]) {
+        fixture.finish(id, timeout());
+    }
+    assert_eq!(run(&mut fixture, 250, &timeout()), [60, 120, 180, 240]);
 }
