@@ -105,7 +105,7 @@ const REGRESSIONS: &[u64] = &[
     226,        // a narrowed incident was never resolved, and a restart sent it again
     676,        // a total outage within a maintenance window paged afterward
     97,         // a forced resolution muted the next total outage
-    11_000_582, // a clock that was set forward shortened the flapping hold of a narrowed incident
+    11_000_582, // a clock that is set forward ends a narrowed incident early, but not its flapping hold
     11_000_602, // the oracle counted a held regional opening as a page
     11_002_380, // after the clock was set back, an ancestor's old incident held a dependent indefinitely
     12_001_712, // the drill counted its ten minutes of passes from before a relapse had paged

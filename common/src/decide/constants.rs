@@ -21,7 +21,7 @@ pub struct Constants {
     /// An incident stops waiting for a region after this long without a vote, or after the vote window
     /// if that is longer. The same absence ends an agent's failure streak.
     pub silence_min: Duration,
-    /// The number of openings or scope changes within an hour that counts as flapping.
+    /// The number of openings, widenings and relapses within an hour that counts as flapping.
     pub flap_changes: usize,
     /// How long a flapping monitor must be healthy before its incident is resolved or narrowed.
     /// Zero disables the hold.

@@ -218,7 +218,7 @@ impl MonitorState {
             ),
             Decision::Flapping => (
                 format!(
-                    "the monitor went down or changed scope {} times within an hour; {up} of \
+                    "the monitor went down or its outage spread {} times within an hour; {up} of \
                      {assigned} now voting up",
                     self.rules.constants.flap_changes
                 ),

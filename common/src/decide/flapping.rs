@@ -1,4 +1,4 @@
-//! Flap detection. After three openings or scope changes within an hour, an incident is resolved or
+//! Flap detection. After three openings or widenings within an hour, an incident is resolved or
 //! narrowed only once the condition has held for `flap_hold`. Opening is never delayed.
 //!
 //! During the hold, the incident records when the monitor was up, so that this time is not
@@ -21,7 +21,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 /// A monitor's stored flapping state.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Flapping {
-    /// The times of the latest openings and scope changes, oldest first.
+    /// The times of the latest openings, widenings and relapses, oldest first.
     pub changes: Vec<Time>,
     /// The time of the last "up for now" notification.
     pub told_at: Option<Time>,
@@ -31,7 +31,7 @@ pub struct Flapping {
 }
 
 impl Flapping {
-    /// Counts an opening, a scope change or a relapse.
+    /// Counts an opening, a widening or a relapse.
     pub(crate) fn count(&mut self, at: Time, constants: &Constants) {
         self.changes.push(at);
         if self.changes.len() > constants.flap_changes {
@@ -97,7 +97,7 @@ impl MonitorState {
         self.is_in_maintenance = is_in_maintenance;
     }
 
-    /// Counts an opening or a scope change, except during maintenance.
+    /// Counts an opening, a widening or a relapse, except during maintenance.
     pub(super) fn count_change(&mut self, now: Time) {
         if !self.is_in_maintenance {
             self.durable.flapping.count(now, &self.rules.constants);

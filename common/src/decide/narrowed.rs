@@ -16,18 +16,12 @@ impl MonitorState {
         self.has_global_only_recipient = exists;
     }
 
-    /// The earliest time at which [`Self::resolve_if_narrowed`] applies.
+    /// The earliest time at which [`Self::resolve_if_narrowed`] applies. The narrowing has already waited
+    /// for any flapping hold.
     pub(super) fn narrowed_until(&self) -> Option<Time> {
         let incident = self.incident()?;
         let at = incident.time_of(incident.last_narrowing()?);
-        // Unlike the transition, the narrowing's entry in the flapping history follows a forward clock step.
-        let at = self
-            .durable
-            .flapping
-            .changes
-            .last()
-            .map_or(at, |&counted| at.max(counted));
-        Some(at + self.rules.silence_timeout().max(self.flap_hold(at)))
+        Some(at + self.rules.silence_timeout())
     }
 
     pub(super) fn resolve_if_narrowed(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {

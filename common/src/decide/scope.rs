@@ -401,7 +401,10 @@ impl MonitorState {
         };
         self.update_reason(now);
         let evidence = Some(self.evidence(decided, now));
-        self.count_change(now);
+        // A narrowing is part of a recovery, so counting it would count one outage twice.
+        if scope == Scope::Global {
+            self.count_change(now);
+        }
         let severity = severity_in(scope, self.rules.severity);
         self.refuted_since = None;
         let incidents = &mut self.durable.incidents;

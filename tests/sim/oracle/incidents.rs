@@ -176,9 +176,11 @@ impl Record {
             }
             if transition.kind == Opened {
                 monitor.opened_at = now;
-                if transition.scope == Scope::Regional && monitor.resolved_at == Some(now) {
-                    monitor.uncounted_changes.push(now);
-                }
+            }
+            if transition.kind == Narrowed
+                || replaces_narrowed(monitor.resolved_at, transition, now)
+            {
+                monitor.uncounted_changes.push(now);
             }
             monitor.has_operator_action |= transition.by.is_some();
             if transition.kind == Resolved && transition.by.is_some() {
@@ -429,7 +431,10 @@ impl Record {
                 "a flapping incident resolves only after the hold period",
             );
         }
-        let is_notified = transition.by.is_none() && !self.may_be_in_maintenance(sim, number);
+        // The replacement of a narrowed incident counts once, as its resolution.
+        let is_notified = transition.by.is_none()
+            && !self.may_be_in_maintenance(sim, number)
+            && !replaces_narrowed(monitor.resolved_at, transition, now);
         let monitor = &mut self.monitors[number];
         if transition.kind == Flapping && incident.up_since().is_some() {
             sim.count("flapping monitors");
@@ -587,6 +592,15 @@ impl Record {
             }
         }
     }
+}
+
+/// Whether a regional incident opens in the instant in which the previous incident was resolved.
+fn replaces_narrowed(
+    resolved_at: Option<Duration>,
+    transition: &Transition,
+    now: Duration,
+) -> bool {
+    (transition.kind, transition.scope, resolved_at) == (Opened, Scope::Regional, Some(now))
 }
 
 /// Whether a transition widens an incident that was already global.

@@ -47,7 +47,7 @@ fn a_narrowed_incident_is_replaced_after_ten_minutes_and_the_next_outage_pages()
         (world.scope(), world.affected()),
         (Some(Scope::Regional), vec![0])
     );
-    assert_eq!(world.state.durable().flapping.changes.len(), 2);
+    assert_eq!(world.state.durable().flapping.changes.len(), 1);
     world.vote_for(30 * MINUTE, BLOCKED);
     assert_eq!(world.transitions(), []);
     world.vote_for(MINUTE, ALL_DOWN);
@@ -72,6 +72,41 @@ fn a_region_that_recovers_soon_after_the_narrowing_ends_the_incident_as_recovere
         world.last_incident().resolution,
         Some(Resolution::Recovered)
     );
+}
+
+#[test]
+fn a_region_that_recovers_late_does_not_cause_flapping() {
+    let late_recovery = [(3 * MINUTE, ALL_DOWN), (2 * MINUTE, BLOCKED)];
+    let (healthy, outage) = ((MINUTE, "up up up"), (MINUTE, ALL_DOWN));
+    for phases in [
+        [&[(6 * MINUTE, BLOCKED)][..], &late_recovery].concat(),
+        [&late_recovery[..], &[healthy, outage]].concat(),
+    ] {
+        let mut world = World::up(monitor(3));
+        for &(seconds, votes) in &phases {
+            world.vote_for(seconds, votes);
+        }
+        world.effects.clear();
+        world.vote_for(30, "up up up");
+        assert_eq!(world.transitions(), [Resolved], "{phases:?}");
+    }
+}
+
+#[test]
+fn only_the_third_outage_beside_a_blocked_region_is_held_and_only_once() {
+    let mut world = World::up(monitor(3));
+    world.state.set_global_only_recipient(true);
+    world.vote_for(120 * MINUTE, BLOCKED);
+    for narrows_after in [MINUTE, MINUTE, 20 * MINUTE] {
+        world.vote_for(2 * MINUTE, ALL_DOWN);
+        world.vote_for(narrows_after - 30, BLOCKED);
+        assert_eq!(world.scope(), Some(Scope::Global));
+        world.effects.clear();
+        world.vote_for(10 * MINUTE, BLOCKED);
+        assert_eq!(world.transitions(), [Narrowed]);
+        world.vote_for(MINUTE, BLOCKED);
+        assert_eq!(world.transitions(), [Resolved, Opened]);
+    }
 }
 
 /// Applies the votes within a silence, which then ends.
