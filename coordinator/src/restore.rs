@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::Args;
 use vigilmon_api::api::fleet::BUILT_IN_LABEL;
-use vigilmon_common::id::Epoch;
+use vigilmon_common::id::{Epoch, ProjectId};
 use vigilmon_common::incident::Subject;
 use vigilmon_common::plural::counted;
 use vigilmon_common::references::name_list;
@@ -101,6 +101,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
         summary += &format!("warning: {warning}\n");
     }
     summary += &describe_open_incidents(state);
+    summary += &describe_mutes(state);
     let epoch = Epoch::new(now, random::bytes());
     read.restore(&args.data, &files, epoch)?;
     Ok(summary)
@@ -151,31 +152,68 @@ fn describe_open_incidents(state: &State) -> String {
         .incidents
         .values()
         .filter(|it| it.is_open() && !it.is_incoming());
-    let names = open.filter_map(|incident| {
-        let Subject::Monitor(facts) = &incident.subject else {
-            return None;
-        };
-        let project = state.projects.get(&facts.project);
-        let project = project.filter(|it| !it.id.is_default());
-        let suffix = project.map(|it| format!(" in project {}", it.name));
-        Some(facts.name.clone() + &suffix.unwrap_or_default())
+    let names = open.filter_map(|incident| match &incident.subject {
+        Subject::Monitor(facts) => Some(qualified_name(state, &facts.name, facts.project)),
+        Subject::System(_) => None,
     });
-    let mut names = Vec::from_iter(names);
+    describe_suppressed(names.collect(), "incident", "open", |them| {
+        format!(
+            "Review {them} after the start with `vigilmon incident list --open`. To close\n\
+             one, so that the next failed check or run alerts again, pause and resume\n\
+             its monitor or heartbeat."
+        )
+    })
+}
+
+/// The mutes stay, because a planned move would page for every dismissed outage.
+fn describe_mutes(state: &State) -> String {
+    let muted = state
+        .durables
+        .iter()
+        .filter(|(_, it)| it.muted_until_not_down);
+    let monitors = muted.filter_map(|(id, _)| state.monitors.get(id));
+    let names = monitors.map(|it| qualified_name(state, it.spec.name.as_str(), it.project));
+    let condition = "muted by a forced resolution";
+    describe_suppressed(names.collect(), "monitor", condition, |them| {
+        format!(
+            "Review {them} after the start with `vigilmon doctor`. To end a mute, so that\n\
+             the next failed check alerts again, pause and resume the monitor."
+        )
+    })
+}
+
+/// Lists objects whose restored `condition` can cover a new outage. `remedy` receives their pronoun.
+fn describe_suppressed(
+    mut names: Vec<String>,
+    noun: &str,
+    condition: &str,
+    remedy: fn(&str) -> String,
+) -> String {
     names.sort();
-    let (were, they_do, them) = match names.len() {
+    let (were, they, them) = match names.len() {
         0 => return String::new(),
-        1 => ("was", "It does", "it"),
-        _ => ("were", "They do", "them"),
+        1 => ("was", "It", "it"),
+        _ => ("were", "They", "them"),
     };
     format!(
-        "{} {were} open in the backup ({}).\n\
-         {they_do} not alert again, even if the outage has ended and recurred since.\n\
-         Review {them} after the start with `vigilmon incident list --open`. To close\n\
-         one, so that the next failed check or run alerts again, pause and resume\n\
-         its monitor or heartbeat.\n",
-        counted(names.len(), "incident"),
+        "{} {were} {condition} in the backup ({}).\n\
+         {they} may not alert again, even if the outage has ended and recurred since.\n\
+         {}\n",
+        counted(names.len(), noun),
         name_list(&names),
+        remedy(them),
     )
+}
+
+fn qualified_name(state: &State, name: &str, project: ProjectId) -> String {
+    match state
+        .projects
+        .get(&project)
+        .filter(|it| !it.id.is_default())
+    {
+        Some(project) => format!("{name} in project {}", project.name),
+        None => name.to_owned(),
+    }
 }
 
 /// The regions that `vigilmon up` ran, according to its agent tokens.

@@ -62,7 +62,7 @@ fn the_incidents_that_do_not_alert_again_are_listed_and_can_be_made_to_alert() {
     let (code, stderr) = restore(&file, &fixture.up.data(), Some(&old));
     assert!(code == 0 && !stderr.contains("warning"), "{stderr}");
     let listed = "4 incidents were open in the backup (known, nightly, nightly in project acme, shop).\n\
-                  They do not alert again";
+                  They may not alert again";
     assert!(stderr.contains(listed), "{stderr}");
     assert!(
         stderr.trim_end().ends_with("its monitor or heartbeat."),
@@ -90,6 +90,35 @@ fn the_incidents_that_do_not_alert_again_are_listed_and_can_be_made_to_alert() {
     wait::until_true("both page again", WAIT_TIMEOUT, || pages() == [2, 2, 1]);
     fixture.wait_for_checks(3);
     assert_eq!(pages(), [2, 2, 1]);
+}
+
+#[test]
+fn a_muted_monitor_is_listed_and_can_be_made_to_alert() {
+    let mut fixture = Fixture::start_with(|options, _| options.embedded());
+    let target = Target::start();
+    fixture.add_monitor("shop", &target.url(), &[]);
+    target.behave(Behaviour::status(503));
+    let dismissed = fixture.wait_for("incident.opened", "shop");
+    ok(
+        &fixture.cli,
+        &format!("incident resolve {} --force", dismissed.incident()),
+    );
+    let [file, old] = ["backup", "old"].map(|it| fixture.up.folder().join(it));
+    back_up(&fixture.up, &file);
+    fixture.up.stop();
+    fs::rename(fixture.up.data(), &old).unwrap();
+    let (code, stderr) = restore(&file, &fixture.up.data(), Some(&old));
+    let listed = "1 monitor was muted by a forced resolution in the backup (shop).\n\
+                  It may not alert again";
+    assert!(code == 0 && stderr.contains(listed), "{stderr}");
+
+    fixture.up.start_again(&Options::new().embedded());
+    ok(&fixture.cli, "monitor pause shop");
+    ok(&fixture.cli, "monitor resume shop");
+    wait::until_true("the monitor pages again", WAIT_TIMEOUT, || {
+        let mut all = fixture.receiver.messages(HOOK).into_iter();
+        all.any(|it| it.kind() == "incident.opened" && it.incident() != dismissed.incident())
+    });
 }
 
 #[test]
