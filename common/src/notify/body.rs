@@ -15,7 +15,7 @@ use vigilmon_model::outcome::Reason;
 use vigilmon_model::time::Time;
 
 use crate::incident::{
-    Evidence, Incident, IncidentStatus, MonitorFacts, Subject, Transition, TransitionKind,
+    Evidence, Incident, IncidentStatus, MonitorFacts, Scope, Subject, Transition, TransitionKind,
     VoteState,
 };
 use crate::report::Summary;
@@ -83,6 +83,9 @@ pub struct IncidentPart {
     pub severity: String,
     pub status: String,
     pub started_at: Time,
+    /// The start of the global outage. Present only if the incident is global and was regional before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub down_since: Option<Time>,
     pub decided_at: Time,
     pub ended_at: Option<Time>,
     pub resolved_at: Option<Time>,
@@ -476,12 +479,18 @@ fn monitor_part(facts: &MonitorFacts) -> MonitorPart {
 }
 
 fn incident_part(incident: &Incident, public_url: &str) -> IncidentPart {
+    let widening = incident
+        .last_scope_change()
+        .filter(|it| it.scope == Scope::Global);
     IncidentPart {
         id: incident.id.to_string(),
         scope: incident.scope.to_string(),
         severity: incident.severity.to_string(),
         status: incident.status.to_string(),
         started_at: incident.started_at,
+        down_since: widening
+            .and_then(|it| it.since)
+            .map(|at| at.max(incident.started_at)),
         decided_at: incident.decided_at,
         ended_at: incident.ended_at,
         resolved_at: incident.resolved_at,

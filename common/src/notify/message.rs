@@ -137,7 +137,7 @@ impl Message {
                 "regional" => word,
                 _ => "DOWN",
             };
-            let lasted = span(body.timestamp.since(incident.started_at));
+            let lasted = span(body.timestamp.since(reported_start(incident)));
             let flapping = incident.up_seconds.map_or("", |_| "flapping ");
             message.title = format!("STILL {word}: {what}, {flapping}for {lasted}");
         }
@@ -409,15 +409,27 @@ fn of_monitor(
     if lists_missing {
         message.add_fact("No vote", missing);
     }
-    message.add_fact("Started", zone.format(incident.started_at));
+    message.add_fact("Started", zone.format(reported_start(incident)));
     message
+}
+
+/// The time that a notification counts from. A regional failure before a widening is not downtime, but
+/// "Flapping for" and "Incident lasted" cover the whole incident.
+fn reported_start(incident: &IncidentPart) -> Time {
+    let is_downtime =
+        incident.up_seconds.is_none() && incident.resolution.as_deref() != Some("unobserved");
+    incident
+        .down_since
+        .filter(|_| is_downtime)
+        .unwrap_or(incident.started_at)
 }
 
 /// How long a resolved incident lasted.
 fn add_durations(message: &mut Message, incident: &IncidentPart) {
+    let skipped = reported_start(incident).since(incident.started_at);
     let lasted = incident
         .duration_seconds
-        .map(|s| span(s.0))
+        .map(|s| span(s.0.saturating_sub(skipped)))
         .unwrap_or_default();
     let is_unobserved = incident.resolution.as_deref() == Some("unobserved");
     match incident.scope.as_str() {
@@ -487,7 +499,7 @@ fn of_resolution(
     if lists_votes {
         message.add_fact("No vote", region_names(&regions.stale, names));
     }
-    message.add_fact("Started", zone.format(incident.started_at));
+    message.add_fact("Started", zone.format(reported_start(incident)));
     message
 }
 

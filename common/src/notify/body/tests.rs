@@ -2,7 +2,7 @@ use vigilmon_model::outcome::ReasonCode;
 
 use super::*;
 use crate::heartbeat::{Cron, Schedule};
-use crate::incident::{Scope, TransitionKind};
+use crate::incident::TransitionKind;
 use crate::notify::testkit::{START, heartbeat_incident, incident, step, system_incident};
 
 const URL: &str = "http://127.0.0.1:8440";

@@ -139,6 +139,60 @@ fn a_regional_failure_is_labeled_regional() {
     assert!(text(&mut incident, Resolved).contains("Incident lasted: 4m 12s\n"));
 }
 
+/// A regional incident whose outage became global after 50 seconds.
+fn widened() -> Incident {
+    let mut incident = incident(Scope::Regional);
+    step(&mut incident, Opened);
+    step(&mut incident, Widened);
+    incident.transitions[1].since = Some(START + Duration::from_secs(50));
+    incident
+}
+
+#[test]
+fn after_a_widening_downtime_counts_from_the_global_outage() {
+    let (mut incident, started) = (widened(), "Started: 2026-03-01 10:02:53 UTC\n");
+    let now = START + Duration::from_secs(170);
+    for (event, title) in [
+        ("incident.opened", "(api)"),
+        (crate::notify::reminders::EVENT, "for 2m"),
+    ] {
+        let body = Body::of_current_state(event, &incident, "", now).unwrap();
+        let message = Message::render(&body, &BTreeMap::new(), None);
+        assert!(message.title.ends_with(title), "{}", message.title);
+        assert!(message.to_text().contains(started), "{}", message.to_text());
+    }
+    // A second widening continues the outage.
+    step(&mut incident, Widened);
+    incident.transitions[2].since = Some(now);
+    let up = text(&mut incident, Resolved);
+    assert!(
+        up.contains("Down for: 3m 22s\n") && up.contains(started),
+        "{up}"
+    );
+}
+
+#[test]
+fn the_duration_of_a_whole_incident_keeps_its_start_after_a_widening() {
+    let [mut narrowed, mut flapping, mut unobserved] = [(); 3].map(|()| widened());
+    step(&mut narrowed, Narrowed);
+    flapping.up_spans.begin(START + Duration::from_secs(100));
+    flapping.up_spans.relapse(START + Duration::from_secs(110));
+    for incident in [&mut narrowed, &mut flapping, &mut unobserved] {
+        step(incident, Resolved);
+    }
+    unobserved.resolution = Some(Resolution::Unobserved);
+    for (incident, label) in [
+        (narrowed, "Incident lasted"),
+        (flapping, "Flapping for"),
+        (unobserved, "Incident lasted"),
+    ] {
+        let body = Body::of_incident("incident.resolved", &incident, "").unwrap();
+        let text = Message::render(&body, &BTreeMap::new(), None).to_text();
+        assert!(text.contains(&format!("{label}: 4m 12s\n")), "{text}");
+        assert!(text.contains("Started: 2026-03-01 10:02:03 UTC"), "{text}");
+    }
+}
+
 #[test]
 fn narrowing_without_a_failing_region_lists_the_missing_votes_instead_of_the_reason() {
     let mut incident = incident(Scope::Global);

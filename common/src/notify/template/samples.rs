@@ -84,6 +84,7 @@ pub(super) fn optional_fields() -> Vec<Body> {
         }
         if let Some(incident) = &mut data.incident {
             incident.up_seconds = incident.duration_seconds;
+            incident.down_since = Some(AT);
         }
         if let Some(transition) = &mut data.transition {
             transition.note = "on it".into();
@@ -118,6 +119,7 @@ fn incident(kind: &str, status: &str) -> Data {
             severity: "critical".into(),
             status: status.into(),
             started_at: AT,
+            down_since: None,
             decided_at: AT,
             ended_at: end,
             resolved_at: end,

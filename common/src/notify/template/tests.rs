@@ -197,6 +197,7 @@ fn fields_of_only_some_events_and_any_label_are_accepted() {
         "data.monitor.labels['example.org/team']",
         "data.transition.note",
         "data.incident.up_seconds",
+        "data.incident.down_since",
         "data.heartbeat.cron",
         "data.heartbeat.time_zone",
         "data.step.route",
