@@ -105,6 +105,7 @@ pub(crate) use inconclusive::is_fault;
 pub use interface::Checks;
 pub use interface::{AgentStatus, CheckNow, Durable, Effect, Input, LastStatus};
 pub use issues::{AgentIssue, AgentIssueKind};
+pub use mute::ALERTS_AGAIN;
 pub use outvoted::Outvoted;
 pub use pending::PendingOutage;
 pub use readings::Readings;

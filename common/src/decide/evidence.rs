@@ -8,6 +8,7 @@ use vigilmon_model::plural::counted;
 use vigilmon_model::time::Time;
 
 use super::MonitorState;
+use super::mute::ALERTS_AGAIN;
 use super::region::RegionState;
 use super::voter::{Vote, Voter};
 use crate::incident::{
@@ -175,7 +176,7 @@ impl MonitorState {
 
     fn describe_decision(&self, decision: &Decision<'_>, now: Time) -> (String, String) {
         let (required, assigned) = (self.up_votes_required(), self.rules.quorum.assigned());
-        let (down, up) = (self.count.down, self.count.live_up);
+        let up = self.count.live_up;
         let are_passes_enough = self.rules.quorum.is_refuted(up);
         match decision {
             Decision::OpenedGlobal => (
@@ -269,10 +270,7 @@ impl MonitorState {
                 "an up vote from there would have resolved the incident as recovered".to_owned(),
             ),
             Decision::Closed(Resolution::Forced) => (
-                match down {
-                    0 => "resolved manually".to_owned(),
-                    _ => format!("resolved manually with {down} of {assigned} still voting down"),
-                },
+                self.describe_forced(),
                 "the incident would have stayed open until every affected region voted up"
                     .to_owned(),
             ),
@@ -282,6 +280,18 @@ impl MonitorState {
                 describe_edit("none of the affected regions is still assigned to the monitor")
             }
         }
+    }
+
+    fn describe_forced(&self) -> String {
+        let mut text = "resolved manually".to_owned();
+        let (down, assigned) = (self.count.down, self.rules.quorum.assigned());
+        if down > 0 {
+            text += &format!(" with {down} of {assigned} still voting down");
+        }
+        if self.durable.muted_until_not_down {
+            text += &format!("; {ALERTS_AGAIN}");
+        }
+        text
     }
 
     fn describe_quorum(&self) -> String {

@@ -14,6 +14,9 @@ use super::MonitorState;
 use super::region::RegionState;
 use crate::incident::{LASTING_RELAPSE, Scope};
 
+/// Describes when the monitor's mute ends.
+pub const ALERTS_AGAIN: &str = "alerts again if the outage recurs, moves or spreads to all regions";
+
 impl MonitorState {
     /// Call this before the open incident is closed.
     pub(super) fn mute(&mut self) {

@@ -10,6 +10,7 @@ use vigilmon_model::phrase::{AWAITS_VOTES, FAILING_SINCE, FLAPPING, with_notes};
 use vigilmon_model::plural::counted;
 use vigilmon_model::time::Time;
 
+use super::mute::ALERTS_AGAIN;
 use super::region::RegionState;
 use super::{Activity, AgentIssueKind, MonitorState};
 use crate::incident::VoteState;
@@ -251,8 +252,7 @@ impl MonitorState {
             };
         }
         if self.durable.muted_until_not_down {
-            return "resolved manually; alerts again if the outage recurs, moves or spreads to all regions"
-                .to_owned();
+            return format!("resolved manually; {ALERTS_AGAIN}");
         }
         if let Some((since, until)) = self.durable.flapping.held_since.zip(self.held_until()) {
             let (since, until) = (format_hour_minute(since), format_hour_minute(until));

@@ -85,6 +85,19 @@ fn a_forced_resolution_mutes_the_monitor_until_it_leaves_the_down_state() {
 }
 
 #[test]
+fn the_evidence_of_a_forced_resolution_mentions_the_mute_of_the_monitor() {
+    for (mut world, is_muted) in [(all_regions_down(), true), (World::regional(), false)] {
+        world.on(resolve(true)).unwrap();
+        let resolved = world.last_incident().transitions.pop().unwrap();
+        let evidence = resolved.evidence.unwrap();
+        let mentions_mute = evidence
+            .rule
+            .contains("; alerts again if the outage recurs");
+        assert_eq!(mentions_mute, is_muted, "{}", evidence.rule);
+    }
+}
+
+#[test]
 fn an_unknown_status_does_not_lift_the_mute() {
     let mut world = all_regions_down();
     world.on(resolve(true)).unwrap();

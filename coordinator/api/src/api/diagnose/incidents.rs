@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
+use vigilmon_common::decide::ALERTS_AGAIN;
 use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::fleet::unjudged::outages;
 use vigilmon_common::incident::{Incident, Scope, Subject};
@@ -114,7 +115,7 @@ pub(super) fn resolved_while_down(ctx: &Operator) -> Option<Finding> {
     names.sort_unstable();
     (!names.is_empty()).then(|| {
         let text = format!(
-            "still down, but resolved manually, and alerts again only if the outage recurs, moves or spreads to all regions: {}",
+            "still down, but resolved manually, and {ALERTS_AGAIN}: {}",
             abbreviated(names.iter().map(String::as_str))
         );
         finding(
