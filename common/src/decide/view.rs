@@ -64,6 +64,8 @@ pub struct StatusSummary {
     pub since: Time,
     /// Whether at least one region votes Down.
     pub failing: bool,
+    /// The end of the last incident, if a forced resolution still mutes the monitor.
+    pub muted_since: Option<Time>,
 }
 
 /// A monitor's detailed state, for `monitor show`, lists and pages.
@@ -150,6 +152,9 @@ impl MonitorState {
             status: self.status,
             since: self.since,
             failing: self.failing_since.is_some(),
+            muted_since: self
+                .last_ended_at()
+                .filter(|_| self.durable.muted_until_not_down),
         }
     }
 

@@ -18,7 +18,7 @@ const SHORTFALL_MIN: u32 = 1;
 pub struct Member {
     pub name: Name,
     pub history: MemberHistory,
-    /// False while it is paused or unknown.
+    /// False while it is paused, unknown or muted.
     pub is_evaluated: bool,
 }
 

@@ -157,6 +157,7 @@ mod tests {
                 status,
                 since: Time::EPOCH,
                 failing: false,
+                muted_since: None,
             };
             (id(n), summary)
         };

@@ -345,12 +345,15 @@ fn watched_or_removed(directory: &Directory) -> Vec<(MonitorId, Time)> {
     monitors.chain(heartbeats).chain(removed).collect()
 }
 
-/// Whether a monitor with this status can be evaluated.
-pub(crate) const fn of_monitor(summary: &decide::StatusSummary) -> Judged {
-    match summary.status {
-        Status::Up | Status::Degraded | Status::Down => Judged::Yes,
-        Status::Unknown | Status::Paused => Judged::NotSince(summary.since),
-    }
+/// Whether a monitor with this status can be evaluated. A muted one is not up, but neither is it
+/// certainly down, because false outages are also resolved with `--force`.
+pub(crate) fn of_monitor(summary: &decide::StatusSummary) -> Judged {
+    let unknown_since = match summary.status {
+        Status::Up | Status::Degraded | Status::Down => None,
+        Status::Unknown | Status::Paused => Some(summary.since),
+    };
+    let since = unknown_since.into_iter().chain(summary.muted_since).min();
+    since.map_or(Judged::Yes, Judged::NotSince)
 }
 
 /// Whether a heartbeat with this status can be evaluated.

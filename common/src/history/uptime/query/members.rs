@@ -34,7 +34,7 @@ impl MemberHistory {
         self.0.measure(ran, span)
     }
 
-    /// The time in which the engine ran, but the member was paused or unknown outside maintenance.
+    /// The time in which the engine ran, but the member was paused, unknown or muted outside maintenance.
     pub(crate) fn unevaluated(&self, ran: &Spans, span: Span) -> Duration {
         let parts = self.0.unevaluated.within(self.0.clip_to_lifetime(span));
         let parts = parts.flat_map(|it| self.0.maintenance.gaps(it));

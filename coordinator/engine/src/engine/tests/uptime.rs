@@ -93,6 +93,37 @@ async fn downtime_equals_the_incident_duration_and_a_restart_leaves_a_gap() {
 }
 
 #[tokio::test]
+async fn an_outage_is_unobserved_from_its_forced_resolution_until_the_recovery() {
+    let (world, failing) = (
+        World::start(MonitorDraft::default()).await,
+        [down(), down(), down()],
+    );
+    world.observe(secs(600), &[UP, UP, UP]).await;
+    world.observe(secs(300), &failing).await;
+    let id = world.fixture.only_incident().id;
+    world.fixture.engine.resolve(by(), id, true).await.unwrap();
+    let observed_and_down = async |world: &World| {
+        let uptime = world.uptime().await;
+        (uptime.observed, uptime.down)
+    };
+    let at_resolution = (secs(900), secs(300));
+    world.fixture.clock.advance(secs(20));
+    assert_eq!(observed_and_down(&world).await, at_resolution);
+    world.observe(secs(600), &failing).await;
+    let world = world.restart_after(secs(5)).await;
+    world.observe(secs(600), &failing).await;
+    assert_eq!(observed_and_down(&world).await, at_resolution);
+
+    // An unobserved period ends with its last mark.
+    world.observe(secs(120), &[UP, UP, UP]).await;
+    assert_eq!(
+        observed_and_down(&world).await,
+        (secs(1020) + STEP, secs(300))
+    );
+    world.fixture.stop().await;
+}
+
+#[tokio::test]
 async fn the_wait_for_down_after_is_downtime_even_if_the_monitor_was_never_up() {
     let draft = MonitorDraft {
         down_after: Some(secs(600)),

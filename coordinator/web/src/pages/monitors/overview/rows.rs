@@ -196,6 +196,7 @@ fn rows(
             status: view.status,
             since: view.since,
             failing: failing_since(view).is_some(),
+            muted_since: None,
         };
         if let Some(remarks) = ctx.remarks().read().get(&id) {
             summary = remarks.apply_to(summary);

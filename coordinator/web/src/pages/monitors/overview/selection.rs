@@ -338,6 +338,7 @@ mod tests {
                     status: Status::Down,
                     since,
                     failing: true,
+                    muted_since: None,
                 },
                 value: Some(Value::State(0, Reverse(severity), Reverse(Some(since)))),
             });
