@@ -13,6 +13,7 @@ use vigilmon_common::cluster::{GONE_AFTER, Identity, Member};
 use vigilmon_common::id::Epoch;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::{files, random};
 use vigilmon_store as store;
@@ -21,7 +22,8 @@ use vigilmon_store::keys::Keys;
 use vigilmon_store::postgres::{Cluster, DatabaseUrl, Membership, Session, Status};
 use vigilmon_store::{DataDir, backup, keys};
 
-use crate::context::TOKEN_FILES;
+use crate::agents_file::AgentsFile;
+use crate::context::{AGENTS_FILE, TOKEN_FILES};
 
 #[derive(Args, Debug)]
 pub struct CopyArgs {
@@ -96,22 +98,20 @@ impl CopyArgs {
 impl Plan {
     /// Runs the copy and returns a summary to print.
     pub(crate) async fn run(&self, clock: SharedClock) -> anyhow::Result<String> {
-        let fresh = Epoch::new(clock.now(), random::bytes());
+        let now = clock.now();
+        let fresh = Epoch::new(now, random::bytes());
         let membership = Membership::new(self.database.clone(), clock);
         let (data_dir, database) = (
             self.data_dir.display().to_string(),
             self.database.to_string(),
         );
-        let (sides, contents, start) = if self.is_into_database {
+        let (sides, contents, start, note) = if self.is_into_database {
             let contents = self.copy_to_database(&membership, fresh).await?;
-            ([data_dir, database], contents, "--store".to_owned())
+            ([data_dir, database], contents, "--store".to_owned(), None)
         } else {
             let start = format!("--data {data_dir}, without --store");
-            (
-                [database, data_dir],
-                self.copy_to_directory(&membership).await?,
-                start,
-            )
+            let (contents, note) = self.copy_to_directory(&membership, now).await?;
+            ([database, data_dir], contents, start, note)
         };
         let side = |(name, held): (&String, &Contents)| {
             let Contents {
@@ -126,7 +126,8 @@ impl Plan {
         };
         let sides: String = sides.iter().zip(&contents).map(side).collect();
         Ok(format!(
-            "{sides}Both stores are identical. Start the coordinator with {start}.\n"
+            "{sides}Both stores are identical. Start the coordinator with {start}.\n{}",
+            note.unwrap_or_default()
         ))
     }
 
@@ -172,7 +173,12 @@ impl Plan {
         .await
     }
 
-    async fn copy_to_directory(&self, membership: &Membership) -> anyhow::Result<[Contents; 2]> {
+    /// Also returns the note of [`Self::write_agents_file`].
+    async fn copy_to_directory(
+        &self,
+        membership: &Membership,
+        now: Time,
+    ) -> anyhow::Result<([Contents; 2], Option<String>)> {
         backup::is_empty(&self.data_dir)?;
         let lacks_data = || {
             anyhow::anyhow!(
@@ -202,15 +208,37 @@ impl Plan {
                     copied.with_context(|| format!("cannot copy {}", from.display()))?;
                 }
             }
+            let note = self.write_agents_file(&session, now).await?;
             let (from, to) = (Arc::clone(&session), Arc::clone(&data_dir));
             let contents = copy_and_verify(move || store::copy::into_folder(&from, &to)).await;
             let contents = contents
                 .context("the copy is incomplete; empty the directory and run the command again")?;
             session.set_status(Status::Moved).await?;
             data_dir.mark_embedded()?;
-            Ok(contents)
+            Ok((contents, note))
         })
         .await
+    }
+
+    /// Writes the file if the key directory had none, and then returns a note about it.
+    async fn write_agents_file(
+        &self,
+        session: &Arc<Session>,
+        now: Time,
+    ) -> anyhow::Result<Option<String>> {
+        let path = self.data_dir.join(AGENTS_FILE);
+        if path.exists() {
+            return Ok(None);
+        }
+        let session = Arc::clone(session);
+        let tokens =
+            tokio::task::spawn_blocking(move || store::copy::agent_tokens(&session)).await??;
+        let Some(file) = AgentsFile::from_tokens(tokens.iter(), now) else {
+            return Ok(None);
+        };
+        backup::write_key(&path, &file.contents)
+            .with_context(|| format!("cannot write {}", path.display()))?;
+        Ok(Some(file.note))
     }
 
     /// Runs `work` while holding the lease.

@@ -7,13 +7,11 @@
 
 mod keys;
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Args;
-use vigilmon_api::api::fleet::BUILT_IN_LABEL;
 use vigilmon_common::id::{Epoch, ProjectId};
 use vigilmon_common::incident::Subject;
 use vigilmon_common::plural::counted;
@@ -25,7 +23,8 @@ use vigilmon_store::backup::listing::{self, Listed};
 use vigilmon_store::tls::{CA_FILE, CA_KEY_FILE};
 use vigilmon_store::{State, secret};
 
-use crate::context::{AGENTS_FILE, LAST_REGIONS, TOKEN_FILES};
+use crate::agents_file::AgentsFile;
+use crate::context::{AGENTS_FILE, TOKEN_FILES};
 
 /// Restore a backup into an empty data directory (stop the coordinator first)
 #[derive(Args, Debug)]
@@ -87,15 +86,11 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
         }
         summary += &format!("The matching keys are in {}.\n", directory.display());
     }
-    let regions = built_in_regions(state, now);
-    if !regions.is_empty() && files.iter().all(|(name, _)| *name != AGENTS_FILE) {
-        let contents = format!("{LAST_REGIONS} = \"{}\"\n", regions.join(","));
-        files.push((AGENTS_FILE, contents.into_bytes()));
-        summary += &format!(
-            "`vigilmon up` will run these regions: {}\n\
-             Their earlier agents will be listed as lost. Revoke them on the Agents page.\n",
-            regions.join(", ")
-        );
+    if files.iter().all(|(name, _)| *name != AGENTS_FILE)
+        && let Some(file) = AgentsFile::from_tokens(state.agent_tokens.values(), now)
+    {
+        files.push((AGENTS_FILE, file.contents));
+        summary += &file.note;
     }
     for warning in keys::warnings(&keys, &args.data) {
         summary += &format!("warning: {warning}\n");
@@ -213,25 +208,5 @@ fn qualified_name(state: &State, name: &str, project: ProjectId) -> String {
     {
         Some(project) => format!("{name} in project {}", project.name),
         None => name.to_owned(),
-    }
-}
-
-/// The regions that `vigilmon up` ran, according to its agent tokens.
-///
-/// A region that was handed to a remote agent keeps its built-in token, and must not get a local
-/// vote. Regions with another token are therefore omitted, unless none would remain.
-fn built_in_regions(state: &State, now: Time) -> Vec<&str> {
-    let regions = |is_built_in: bool| -> BTreeSet<&str> {
-        let valid = state
-            .agent_tokens
-            .values()
-            .filter(|it| it.revoked_at.is_none() && it.expires_at.is_none_or(|at| now < at));
-        let tokens = valid.filter(|it| (it.label == BUILT_IN_LABEL) == is_built_in);
-        tokens.map(|it| it.region.as_str()).collect()
-    };
-    let (built_in, remote) = (regions(true), regions(false));
-    match built_in.is_subset(&remote) {
-        true => built_in.into_iter().collect(),
-        false => built_in.difference(&remote).copied().collect(),
     }
 }

@@ -11,9 +11,9 @@ use super::fjall_tables::FjallTables;
 use super::open::create_atomically;
 use super::owner::catch_panic;
 use super::postgres::{PostgresTables, PostgresTree, Session};
-use super::record::state::{Write, commit_key, read_number};
+use super::record::state::{Write, commit_key, read_agent_tokens, read_number};
 use super::tables::{END, Tables};
-use super::{CommitNo, DataDir, Entry, sled_state};
+use super::{AgentTokenRecord, CommitNo, DataDir, Entry, sled_state};
 
 /// The approximate size of a write batch.
 pub(super) const BATCH_BYTES: usize = 2 << 20;
@@ -74,6 +74,15 @@ pub fn into_folder(session: &Arc<Session>, dir: &DataDir) -> Result<[Contents; 2
         Ok([contents(&state, &history)?, contents(&copy.0, &copy.1)?])
     });
     copied.map_err(|cause| CopyError(cause.to_string()))
+}
+
+/// The agent tokens in a database.
+pub fn agent_tokens(session: &Arc<Session>) -> Result<Vec<AgentTokenRecord>, CopyError> {
+    let tokens = catch_panic(|| {
+        let state = PostgresTree(Arc::clone(session)).entries()?;
+        read_agent_tokens(&state).map_err(Cause::new)
+    });
+    tokens.map_err(|cause| CopyError(cause.to_string()))
 }
 
 fn open_directory(dir: &DataDir) -> Result<(Vec<Entry>, FjallTables), Cause> {

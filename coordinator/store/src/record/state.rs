@@ -668,6 +668,15 @@ fn is_epoch(table: Table, id: &[u8]) -> bool {
     table == Table::Mark && id == EPOCH
 }
 
+/// Decodes the agent tokens among a tree's entries.
+pub(crate) fn read_agent_tokens(
+    entries: &[Entry],
+) -> Result<Vec<crate::AgentTokenRecord>, StoreError> {
+    let prefix = fleet(Table::AgentToken, &[]);
+    let tokens = entries.iter().filter(|(key, _)| key.starts_with(&prefix));
+    tokens.map(|(_, value)| read_record(value)).collect()
+}
+
 /// Decodes the reports of channels among a tree's entries.
 pub(crate) fn read_reports(
     entries: &[Entry],

@@ -25,7 +25,8 @@ pub(super) fn defaults(options: &Options, is_demo: bool) -> anyhow::Result<Vec<R
     Ok(previous_regions(&saved, is_demo || options.store.is_some()))
 }
 
-/// Only a missing file counts as empty, because the regions would otherwise change unnoticed.
+/// An unreadable file is an error, because the regions would otherwise change unnoticed. An
+/// inaccessible directory is left to the coordinator, whose error has the fix.
 fn read_agents_file(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     if !path.exists() {
         return Ok(BTreeMap::new());
@@ -39,12 +40,12 @@ fn read_agents_file(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     })
 }
 
-/// The regions of the previous start. Before the first, `simulates` selects the default.
-fn previous_regions(saved: &BTreeMap<String, String>, simulates: bool) -> Vec<Region> {
+/// The regions of the previous start, or the default ones before the first.
+fn previous_regions(saved: &BTreeMap<String, String>, defaults_to_three: bool) -> Vec<Region> {
     let has_simulated = SIMULATED_REGIONS.iter().all(|id| saved.contains_key(*id));
     let ids: Vec<&str> = match saved.get(LAST_REGIONS) {
         Some(ids) => ids.split(',').collect(),
-        None if saved.is_empty() && !simulates => vec![LOCAL_REGION],
+        None if saved.is_empty() && !defaults_to_three => vec![LOCAL_REGION],
         None if saved.is_empty() || has_simulated => SIMULATED_REGIONS.into(),
         // Older versions saved only a token for each region that they ever ran.
         None => saved.keys().map(String::as_str).collect(),
@@ -117,14 +118,14 @@ mod tests {
     #[test]
     fn the_default_applies_only_without_saved_regions() {
         let older = "ap-southeast = 'a'\neu-west = 'b'\nlab = 'c'\nus-east = 'd'";
-        for (file, simulates, expected) in [
+        for (file, defaults_to_three, expected) in [
             ("", false, &["local"][..]),
             ("", true, &SIMULATED_REGIONS[..]),
             ("_regions = 'local'", true, &["local"][..]),
             ("_regions = 'a,b'", false, &["a", "b"][..]),
             (older, false, &SIMULATED_REGIONS[..]),
         ] {
-            let regions = previous_regions(&toml::from_str(file).unwrap(), simulates);
+            let regions = previous_regions(&toml::from_str(file).unwrap(), defaults_to_three);
             let ids = Vec::from_iter(regions.iter().map(Region::as_str));
             assert_eq!(ids, expected, "{file}");
         }

@@ -118,7 +118,12 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
         node.signal(Signal::TERM);
         assert!(node.wait(WAIT_TIMEOUT).success());
     }
-    digest(&reader.types(&copy_out));
+    let copied = reader.types(&copy_out);
+    digest(&copied);
+    // The key directory has no `agents.toml`.
+    assert_contains_all(&copied, &["regions: ap-southeast, eu-west, us-east"]);
+    let agents = std::fs::read_to_string(back.path().join("data/agents.toml")).unwrap();
+    assert_contains_all(&agents, &["ap-southeast,eu-west,us-east"]);
     assert_eq!(past(&Up::start_in(back, &public).cli()), before);
 }
 
