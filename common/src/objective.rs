@@ -158,6 +158,20 @@ impl ObjectiveDraft {
         project: ProjectId,
         now: Time,
     ) -> Result<Objective, Problems> {
+        self.check_over(None, id, project, now)
+    }
+
+    /// Like [`Self::check`], but accepts the time zone of `stored` even if this host lacks it.
+    ///
+    /// # Errors
+    /// As for [`Self::check`].
+    pub fn check_over(
+        &self,
+        stored: Option<&Objective>,
+        id: ObjectiveId,
+        project: ProjectId,
+        now: Time,
+    ) -> Result<Objective, Problems> {
         let mut problems = Problems::none();
         let name = Name::parse(&self.name).inspect_err(|error| {
             let message = format!("`{}` is not a valid name", excerpt(&self.name));
@@ -174,7 +188,7 @@ impl ObjectiveDraft {
             let message = format!("`{}` is not a valid window", excerpt(&self.window));
             problems.add("window", message, "use whole days from 1d to 90d, or month");
         }
-        let zone = Zone::parse(&self.time_zone, &mut problems);
+        let zone = Zone::parse_over(&self.time_zone, stored.map(|it| &it.zone), &mut problems);
         let (Ok(name), Some(target), Some(window)) = (name, target, window) else {
             return Err(problems);
         };

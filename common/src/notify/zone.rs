@@ -41,6 +41,12 @@ impl Zone {
         Self(known.filter(|name| *name != "UTC").map(str::to_owned))
     }
 
+    /// Like [`Self::parse`], but accepts the name of `stored` even if this host lacks it.
+    pub fn parse_over(name: &str, stored: Option<&Self>, problems: &mut Problems) -> Self {
+        let kept = stored.filter(|it| it.name() == Some(name.trim()));
+        kept.cloned().unwrap_or_else(|| Self::parse(name, problems))
+    }
+
     /// Restores a stored name without validating it.
     #[must_use]
     pub const fn from_stored(name: Option<String>) -> Self {

@@ -51,6 +51,19 @@ impl SilenceDraft {
         checked.map_err(|problems| with_keys_for_flags(&problems))
     }
 
+    /// The entry with `is_stored_zone` set, if one of the silences that it can define has its zone.
+    #[must_use]
+    pub fn over(&self, stored: &[Silence]) -> Self {
+        let name = self.maintenance.as_ref().or(self.name.as_ref());
+        let has_zone = |it: &Silence| {
+            it.time_zone == self.time_zone && name.is_none_or(|name| *name == it.name())
+        };
+        Self {
+            is_stored_zone: !self.time_zone.is_empty() && stored.iter().any(has_zone),
+            ..self.clone()
+        }
+    }
+
     fn reject_relative_start(&self) -> Result<(), Problems> {
         let mut problems = Problems::none();
         let is_daily = self.every.trim().eq_ignore_ascii_case("daily");
@@ -224,6 +237,7 @@ fn recurring_drafts(cron: &Cron, from: Time, end: End) -> (Vec<SilenceDraft>, Si
         span,
         until,
         time_zone: cron.time_zone().to_owned(),
+        is_stored_zone: true,
         ..SilenceDraft::default()
     };
     let mut fields = cron

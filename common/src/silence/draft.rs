@@ -58,6 +58,8 @@ pub struct SilenceDraft {
     pub until: String,
     /// The zone of all these times. Defaults to the zone name in `at`, or else UTC.
     pub time_zone: String,
+    /// Whether the stored silence has `time_zone`. A name that this host lacks then means UTC.
+    pub is_stored_zone: bool,
 }
 
 /// A local time of day with an optional date.
@@ -131,7 +133,7 @@ impl SilenceDraft {
                 id,
                 maintenance,
                 name,
-                time_zone: zone.iana_name().unwrap_or(TIME_ZONE_DEFAULT).to_owned(),
+                time_zone: self.zone_name(&zone).to_owned(),
                 reason,
                 announcement,
                 monitors,
@@ -299,6 +301,7 @@ impl SilenceDraft {
     pub(super) fn zone(&self, problems: &mut Problems) -> TimeZone {
         match self.time_zone.trim() {
             "" => TimeInput::named_zone(&self.at).unwrap_or(TimeZone::UTC),
+            name if self.is_stored_zone => zones::get(name).unwrap_or(TimeZone::UTC),
             name => zones::get(name).unwrap_or_else(|| {
                 problems.add(
                     "tz",
@@ -307,6 +310,14 @@ impl SilenceDraft {
                 );
                 TimeZone::UTC
             }),
+        }
+    }
+
+    /// The name to store for the result of [`Self::zone`].
+    fn zone_name<'a>(&'a self, zone: &'a TimeZone) -> &'a str {
+        match self.is_stored_zone {
+            true => self.time_zone.trim(),
+            false => zone.iana_name().unwrap_or(TIME_ZONE_DEFAULT),
         }
     }
 
@@ -331,7 +342,7 @@ impl SilenceDraft {
                 return None;
             }
         };
-        let cron = Cron::parse(&expression, zone.iana_name().unwrap_or(TIME_ZONE_DEFAULT));
+        let cron = Cron::from_stored(&expression, self.zone_name(zone));
         cron.map_err(|error| {
             problems.add(
                 "cron",

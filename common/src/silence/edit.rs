@@ -132,6 +132,7 @@ impl SilenceEdit {
         let mut draft = stored.schedule_draft();
         let stored_zone = draft_in(&stored.time_zone);
         draft.time_zone = self.time_zone.as_ref().unwrap_or(&stored.time_zone).clone();
+        draft.is_stored_zone &= !draft.time_zone.is_empty() && draft.time_zone == stored.time_zone;
         if let Schedule::Once(window) = stored.schedule {
             let has_named_zone = self.at.as_deref().and_then(TimeInput::named_zone).is_some();
             if has_named_zone && self.time_zone.is_none() {

@@ -37,6 +37,7 @@ pub fn draft_from_wire(wire: v1::CreateSilenceRequest) -> Result<SilenceDraft, P
         span: wire.duration.map(|value| span(&value).unwrap_or_default()),
         until: wire.until,
         time_zone: wire.time_zone,
+        is_stored_zone: false,
     })
 }
 
@@ -117,6 +118,7 @@ pub fn definition_from_wire(
         span: wire.duration.map(|value| span(&value).unwrap_or_default()),
         until: wire.until,
         time_zone: wire.time_zone,
+        is_stored_zone: false,
     }
 }
 

@@ -202,8 +202,13 @@ async fn validate(
     let notify_shifts = input.notify_shifts();
     let mut problems = Problems::none();
     let name = sets("name", !input.name.is_empty()).then(|| name(&input.name, &mut problems));
-    let time_zone = sets("time_zone", !input.time_zone.is_empty())
-        .then(|| Zone::parse(&input.time_zone, &mut problems));
+    let time_zone = sets("time_zone", !input.time_zone.is_empty()).then(|| {
+        Zone::parse_over(
+            &input.time_zone,
+            stored.map(|it| &it.time_zone),
+            &mut problems,
+        )
+    });
     let stored_report = stored.and_then(|it| report(ctx, it.id));
     let requested = masked_report(input.report, mask, stored_report.as_ref());
     if stored_report.is_none() {

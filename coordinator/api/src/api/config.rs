@@ -13,7 +13,7 @@ use vigilmon_common::fleet::coverage::quorum_warning;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::{MonitorDraft, MonitorSpec, MovedSecrets};
 use vigilmon_common::name::{Name, Region};
-use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::gaps::filtered_webhooks_warning;
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::objective::{Objective, Relabeling};
@@ -536,7 +536,7 @@ impl Converter<'_> {
             let stored = name
                 .as_ref()
                 .and_then(|name| stored_channels.get(name).copied());
-            let channel = self.channel(&path, channel, stored.map(|it| &it.kind));
+            let channel = self.channel(&path, channel, stored);
             let report = self.report(report, &channel, stored, &mut nested);
             self.problems.extend_below(&path, nested);
             desired.reports.extend(name.map(|name| (name, report)));
@@ -701,7 +701,7 @@ impl Converter<'_> {
         &mut self,
         path: &str,
         input: v1::Channel,
-        stored: Option<&ChannelKind>,
+        stored: Option<&Channel>,
     ) -> WantedChannel {
         let mut nested = Problems::none();
         let checker = self.ctx.channel_checker();
@@ -712,10 +712,19 @@ impl Converter<'_> {
         let sealed = match &input.kind {
             // The planner resolves it, because its members may be new.
             Some(v1::channel::Kind::Rotation(_)) => None,
-            kind => checker.seal(source, kind.as_ref(), stored, &mut nested),
+            kind => checker.seal(
+                source,
+                kind.as_ref(),
+                stored.map(|it| &it.kind),
+                &mut nested,
+            ),
         };
         super::trust::check_recipients(self.ctx, input.kind.as_ref(), &mut nested);
-        let time_zone = Zone::parse(&input.time_zone, &mut nested);
+        let time_zone = Zone::parse_over(
+            &input.time_zone,
+            stored.map(|it| &it.time_zone),
+            &mut nested,
+        );
         self.problems.extend_below(path, nested);
         let kind = sealed.map(|(kind, generated_secrets)| {
             self.generated_secrets

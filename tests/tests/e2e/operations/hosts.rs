@@ -57,6 +57,16 @@ fn with_host_only_zone(command: &str) -> Up {
     up
 }
 
+#[track_caller]
+fn assert_export_keeps_the_zone(up: &Up) {
+    let cli = up.cli();
+    let (file, export) = (up.folder().join("all.yaml"), cli.ok(&["export"]));
+    assert!(export.contains("tz: Office"), "{export}");
+    fs::write(&file, export).unwrap();
+    let applied = cli.ok(&["apply", "-f", file.to_str().unwrap()]);
+    assert!(applied.contains("no changes"), "{applied}");
+}
+
 #[test]
 fn a_resource_in_an_unknown_zone_uses_utc_with_warnings() {
     for (command, resource) in [
@@ -68,6 +78,10 @@ fn a_resource_in_an_unknown_zone_uses_utc_with_warnings() {
         (
             "channel add team --ntfy http://127.0.0.1:9/team",
             "channel `team`",
+        ),
+        (
+            "objective add team --label a=b --target 99 --window month",
+            "objective team",
         ),
     ] {
         let mut up = with_host_only_zone(command);
@@ -84,7 +98,7 @@ fn a_resource_in_an_unknown_zone_uses_utc_with_warnings() {
             findings.contains("team uses UTC, because the time zone `Office`"),
             "{findings}"
         );
-        assert!(cli.ok(&["export"]).contains("tz: Office"));
+        assert_export_keeps_the_zone(&up);
     }
 }
 
@@ -94,11 +108,7 @@ fn a_heartbeat_keeps_its_unknown_zone_in_an_edit_and_in_an_unchanged_file() {
     up.start_again(&Options::new());
     let cli = up.cli();
     run(&cli, "heartbeat edit job --grace 2h", 0);
-    let (file, export) = (up.folder().join("all.yaml"), cli.ok(&["export"]));
-    assert!(export.contains("tz: Office"), "{export}");
-    fs::write(&file, export).unwrap();
-    let applied = cli.ok(&["apply", "-f", file.to_str().unwrap()]);
-    assert!(applied.contains("no changes"), "{applied}");
+    assert_export_keeps_the_zone(&up);
     run(&cli, "heartbeat add other --cron @daily --tz Office", 1);
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use vigilmon_common::id::{ObjectiveId, ProjectId};
+use vigilmon_common::name::Name;
 use vigilmon_common::objective::{Objective, ObjectiveDraft, check_count};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
@@ -25,19 +26,21 @@ impl PlanExtras {
         let (mut names, mut unchanged) = (BTreeSet::new(), 0);
         for (index, draft) in desired.iter().enumerate() {
             let (path, (at, random)) = (format!("objectives[{index}]"), random::for_id(now));
-            let objective = match draft.check(ObjectiveId::new(at, random), project, now) {
-                Ok(objective) => objective,
-                Err(nested) => {
-                    problems.extend_below(&path, nested);
-                    continue;
-                }
-            };
+            let name = Name::parse(&draft.name).ok();
+            let former = stored.iter().find(|it| Some(&it.name) == name.as_ref());
+            let objective =
+                match draft.check_over(former, ObjectiveId::new(at, random), project, now) {
+                    Ok(objective) => objective,
+                    Err(nested) => {
+                        problems.extend_below(&path, nested);
+                        continue;
+                    }
+                };
             if !names.insert(objective.name.clone()) {
                 let message = format!("duplicate name `{}`", objective.name);
                 problems.add(format!("{path}.name"), message, "use each name only once");
                 continue;
             }
-            let former = stored.iter().find(|it| it.name == objective.name);
             let now = match former.or(self.restored_objective(objective.name.as_str())) {
                 Some(previous) => objective.succeeding(previous),
                 None => objective,

@@ -102,6 +102,7 @@ impl Planner<'_> {
             }
             for (index, draft) in drafts.iter().enumerate() {
                 let path = format!("{list}[{index}]");
+                let draft = draft.over(&self.input.current.silences);
                 match draft.check_declared(names, self.new_id(SilenceId::new), self.input.now) {
                     Ok(silence) if silence.is_named() && !seen.insert(silence.name()) => {
                         self.report_duplicate(&path, &silence.name())
