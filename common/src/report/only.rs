@@ -58,7 +58,7 @@ impl ReportUpdate {
         }
     }
 
-    /// Makes the update of a stored channel proceed without a choice, and returns the warning, if
+    /// Lets the update of a stored channel proceed without a choice, and returns the warning, if
     /// any. Rejecting a file would stop `up -f` after an edit in the dashboard.
     #[must_use]
     pub fn proceed_without(&mut self, choice: MissingChoice) -> Option<String> {

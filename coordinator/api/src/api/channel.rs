@@ -62,15 +62,15 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
     let former_report = report(ctx, stored.id);
-    // A merged report must not undo a concurrent change, which could clear `only`.
-    let is_merged = match mask.is_empty() {
+    // The request is resolved against the stored report, so a concurrent change must fail it.
+    let reads_stored_report = match mask.is_empty() {
         true => request
             .channel
             .as_ref()
             .is_some_and(|it| it.report.is_some()),
         false => mask.iter().any(|path| path.starts_with("report")),
     };
-    let version = version.or(is_merged.then_some(stored.version));
+    let version = version.or(reads_stored_report.then_some(stored.version));
     let valid = validate(ctx, request.channel, &mask, Some(&stored)).await?;
     let id = stored.id.to_string();
     let after_update = valid.options.report.over(former_report.as_ref());

@@ -536,8 +536,9 @@ impl Converter<'_> {
             let stored = name
                 .as_ref()
                 .and_then(|name| stored_channels.get(name).copied());
+            let is_rotation = matches!(channel.kind, Some(v1::channel::Kind::Rotation(_)));
             let channel = self.channel(&path, channel, stored);
-            let report = self.report(report, &channel, stored, &mut nested);
+            let report = self.report(report, &channel, is_rotation, stored, &mut nested);
             self.problems.extend_below(&path, nested);
             desired.reports.extend(name.map(|name| (name, report)));
             desired.channels.push(channel);
@@ -672,6 +673,7 @@ impl Converter<'_> {
         &mut self,
         input: Option<v1::ChannelReport>,
         channel: &WantedChannel,
+        is_rotation: bool,
         stored: Option<&Channel>,
         problems: &mut Problems,
     ) -> ReportUpdate {
@@ -682,11 +684,8 @@ impl Converter<'_> {
         let Some(choice) = update.resolve_only(only, former) else {
             return update;
         };
-        // A rotation has no `kind` yet.
-        let can_keep_report = channel
-            .kind
-            .as_ref()
-            .is_some_and(|it| check_channel_type(it).is_ok());
+        let kind = channel.kind.as_ref();
+        let can_keep_report = !is_rotation && kind.is_none_or(|it| check_channel_type(it).is_ok());
         if stored.is_some() && (can_keep_report || choice != MissingChoice::Removal) {
             let warning = update.proceed_without(choice);
             self.notes
