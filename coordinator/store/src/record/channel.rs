@@ -118,6 +118,7 @@ impl Stored for Route {
             name: self.name.as_str().to_owned(),
             severity: self.severity.iter().map(ToString::to_string).collect(),
             labels: self.labels.clone().into_iter().collect(),
+            matchers: Vec::new(),
             monitors: self.monitors.iter().map(ToString::to_string).collect(),
             events: self.events.clone(),
             scopes: self.scopes.iter().map(ToString::to_string).collect(),

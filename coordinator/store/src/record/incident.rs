@@ -181,6 +181,7 @@ fn subject_message(subject: &Subject) -> SubjectMessage {
             labels: facts.labels.clone().into_iter().collect(),
             description: facts.annotations.description().map(str::to_owned),
             runbook_url: facts.annotations.runbook_url().map(str::to_owned),
+            source_url: None,
         }),
         Subject::System(facts) => SubjectMessage::System(pb::SystemFacts {
             project: project::field(facts.project),
