@@ -203,6 +203,15 @@ impl Incident {
         matches!(&self.subject, Subject::Monitor(facts) if facts.is_incoming())
     }
 
+    /// The incoming alert, if the incident is open and not only because the alert is flapping.
+    #[must_use]
+    pub fn firing_alert(&self) -> Option<&MonitorFacts> {
+        let Subject::Monitor(facts) = &self.subject else {
+            return None;
+        };
+        (facts.is_incoming() && self.is_open() && self.up_since().is_none()).then_some(facts)
+    }
+
     /// Creates an open incident without regions or transitions.
     #[must_use]
     pub fn new(

@@ -8,14 +8,18 @@
 //! | `request` | Converts a request's JSON to [`Alert`]s |
 //! | `state` | The rules for one alert |
 //! | `limits` | How many alerts a project may have |
+//! | `list` | Lists that merge the alerts of one rule |
 //! | `losses` | The system incidents about alerts that reach nobody |
 
 mod limits;
+mod list;
 mod losses;
 mod request;
 mod state;
 
 pub use limits::Usage;
+pub use list::ListEntry;
+pub(crate) use list::rule;
 pub use losses::{Loss, Losses, is_unrouted};
-pub use request::{Alert, EXAMPLE, LABEL, Request};
+pub use request::{Alert, EXAMPLE, LABEL, RULE_LABEL, Request};
 pub use state::{AlertState, Effect, Now, deadline};

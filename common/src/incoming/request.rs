@@ -20,6 +20,8 @@ use crate::incident::MonitorFacts;
 pub const EXAMPLE: &str = r#"{"alerts": [{"labels": {"alertname": "Example"}}]}"#;
 /// The label by which routes and silences select all incoming alerts.
 pub const LABEL: (&str, &str) = ("incoming", "true");
+/// The label with the name of an alert's rule.
+pub const RULE_LABEL: &str = "alertname";
 
 const NAME_MAX: usize = 100;
 /// The labels that distinguish the alerts of one rule, in order of preference.
@@ -111,7 +113,7 @@ impl Alert {
 /// `DiskFull (db1:9100)`.
 fn name(labels: &Labels<'_>) -> String {
     let label = |key: &str| Some(line(labels.get(key)?, NAME_MAX)).filter(|it| !it.is_empty());
-    let rule = label("alertname").unwrap_or_else(|| "Alert".to_owned());
+    let rule = label(RULE_LABEL).unwrap_or_else(|| "Alert".to_owned());
     match INSTANCE_LABELS.into_iter().find_map(label) {
         Some(instance) => line(&format!("{rule} ({instance})"), NAME_MAX),
         None => rule,
@@ -121,10 +123,10 @@ fn name(labels: &Labels<'_>) -> String {
 fn kept_labels(labels: &Labels<'_>) -> BTreeMap<String, String> {
     let others = labels
         .iter()
-        .filter(|(key, _)| !["alertname", LABEL.0].contains(key));
+        .filter(|(key, _)| ![RULE_LABEL, LABEL.0].contains(key));
     let all = others
         .take(OTHER_LABELS_MAX)
-        .chain(labels.get_key_value("alertname"));
+        .chain(labels.get_key_value(RULE_LABEL));
     let cut = all.map(|(key, value)| (line(key, LABEL_KEY_MAX), line(value, LABEL_VALUE_MAX)));
     let own = (LABEL.0.to_owned(), LABEL.1.to_owned());
     cut.filter(|(key, _)| !key.is_empty())

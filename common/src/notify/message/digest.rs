@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use vigilmon_model::plural::counted;
 
 use super::{Body, Marker, Message, Zone, dependents, shift, with_local_texts};
+use crate::incoming::{self, ListEntry};
 use crate::notify::plan::SYSTEM_UPDATED;
 use crate::notify::reminders;
 
@@ -214,23 +215,26 @@ fn entry(body: &Body) -> String {
     }
 }
 
-/// `api, shop and 160 more`.
+/// The rule of an incoming alert.
+fn rule(body: &Body) -> Option<&str> {
+    let alert = body
+        .data
+        .monitor
+        .as_ref()
+        .filter(|_| body.data.is_incoming())?;
+    incoming::rule(&alert.labels)
+}
+
+/// `api, shop and 160 more`. Alerts are merged even if all would fit, because calls and SMS shorten
+/// the list again.
 fn list(bodies: &[&Body], room: usize) -> String {
+    let entries = ListEntry::merged(bodies.iter().map(|&body| (entry(body), rule(body))));
     let mut used = 0;
-    let fits = |name: &String| {
-        used += escaped_size(name) + ", ".len();
+    let shown = entries.iter().take_while(|it| {
+        used += escaped_size(&it.name) + ", ".len();
         used <= room
-    };
-    let names: Vec<String> = bodies
-        .iter()
-        .map(|body| entry(body))
-        .take_while(fits)
-        .collect();
-    match bodies.len() - names.len() {
-        0 => names.join(", "),
-        all if names.is_empty() => format!("{all} not listed"),
-        more => format!("{} and {more} more", names.join(", ")),
-    }
+    });
+    ListEntry::join(shown, bodies.len())
 }
 
 /// An upper bound for the size of a text after any service's escaping, in bytes.

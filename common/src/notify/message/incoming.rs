@@ -98,4 +98,39 @@ mod tests {
             "SUMMARY: 1 down, 1 firing, 1 still firing, 1 fired and resolved, 1 resolved"
         );
     }
+
+    #[test]
+    fn a_storm_of_one_rule_hides_no_other_alert_in_a_digest() {
+        let body = |id: u8, rule: &str, kind: &str| {
+            let mut body = Body::of_transition(&alert(id, &[TransitionKind::Opened]), "").unwrap();
+            let part = body.data.monitor.as_mut().unwrap();
+            (part.name, part.kind) = (format!("{rule} (host-{id}:9100)"), kind.to_owned());
+            part.labels = [("alertname".to_owned(), rule.to_owned())].into();
+            body
+        };
+        let digest = |bodies: &[Body]| Message::digest(&Zone::default(), bodies, None, None);
+        let mut bodies = Vec::from_iter((0..30).map(|id| body(id, "InstanceDown", "alert")));
+        bodies.push(body(30, "PostgresDown", "alert"));
+        bodies.extend([31, 32].map(|id| body(id, "web", "http")));
+        assert_eq!(
+            digest(&bodies)
+                .to_text()
+                .lines()
+                .take(4)
+                .collect::<Vec<_>>(),
+            [
+                "SUMMARY: 2 down, 31 firing",
+                "",
+                "Down: web (host-31:9100), web (host-32:9100)",
+                "Firing: InstanceDown (30 alerts), PostgresDown (host-30:9100)"
+            ]
+        );
+
+        // The remainder counts alerts, not entries.
+        let pairs = (0..200).map(|id| body(id, &format!("Rule{}", id / 2), "alert"));
+        let message = digest(&Vec::from_iter(pairs));
+        let (listed, more) = message.facts[0].value.split_once(" and ").unwrap();
+        let listed = 2 * listed.matches("(2 alerts)").count();
+        assert_eq!(more, format!("{} more", 200 - listed));
+    }
 }

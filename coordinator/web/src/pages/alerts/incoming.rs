@@ -8,7 +8,7 @@ use axum::extract::State;
 use vigilmon_api::api;
 use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::incident::Scope;
-use vigilmon_common::incoming::{EXAMPLE, LABEL};
+use vigilmon_common::incoming::{EXAMPLE, LABEL, ListEntry};
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::notify::channel::event;
 use vigilmon_common::notify::matching::{About, Case, asks_for, picks};
@@ -19,10 +19,9 @@ use super::silences::Silences;
 use crate::pages::components::format::HtmlTime;
 use crate::pages::components::params::link;
 use crate::pages::components::snippet::Snippet;
-use crate::pages::incidents::what;
 use crate::pages::{Frame, PageResult, Pages, RenderMode};
 
-/// The number of alerts that the overview names.
+/// The number of entries in the overview's list of alerts.
 const NAMED_MAX: usize = 3;
 
 #[derive(Template)]
@@ -148,12 +147,10 @@ pub(crate) struct FiringAlerts {
 impl FiringAlerts {
     pub(crate) fn of(ctx: &Viewer) -> Option<Self> {
         let mut firing = ctx.incidents(true);
-        firing.retain(|it| it.is_incoming() && it.up_since().is_none());
+        firing.retain(|it| it.firing_alert().is_some());
         firing.sort_by_key(|it| Reverse(it.severity));
-        let mut names = Vec::from_iter(firing.iter().take(NAMED_MAX).map(|it| what(it))).join(", ");
-        if firing.len() > NAMED_MAX {
-            names += &format!(" and {} more", firing.len() - NAMED_MAX);
-        }
+        let entries = ListEntry::of_alerts(firing.iter().filter_map(|it| it.firing_alert()));
+        let names = ListEntry::join(entries.iter().take(NAMED_MAX), firing.len());
         Some(Self {
             class: match firing.first()?.severity {
                 Severity::Critical => "down",
