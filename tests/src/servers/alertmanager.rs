@@ -32,9 +32,7 @@ impl Alertmanager {
 
     #[must_use]
     pub fn with_config(config: &str) -> Self {
-        let directory =
-            TempDir::with_prefix("vigilmon-alertmanager-").expect("a directory can be created");
-        fs::write(directory.path().join("config.yml"), config).expect("the directory is writable");
+        let directory = directory_with(config);
         let port = ports::free();
         let process = Plan::system("prometheus-alertmanager")
             .args([
@@ -70,4 +68,28 @@ impl Alertmanager {
         let response = response.expect("Alertmanager responds");
         assert_eq!(response.status, 200, "{}", response.body);
     }
+
+    /// The receivers that `amtool config routes test` selects for labels such as `a=b c=d`,
+    /// separated by commas.
+    #[must_use]
+    #[track_caller]
+    pub fn receivers(config: &str, labels: &str) -> String {
+        let directory = directory_with(config);
+        let output = Plan::system("amtool")
+            .args(["config", "routes", "test", "--config.file=config.yml"])
+            .args(labels.split(' '))
+            .folder(directory.path())
+            .command()
+            .output()
+            .expect("amtool can be started");
+        assert!(output.status.success(), "{output:?}\n{config}");
+        String::from_utf8_lossy(&output.stdout).trim().to_owned()
+    }
+}
+
+fn directory_with(config: &str) -> TempDir {
+    let directory =
+        TempDir::with_prefix("vigilmon-alertmanager-").expect("a directory can be created");
+    fs::write(directory.path().join("config.yml"), config).expect("the directory is writable");
+    directory
 }

@@ -15,6 +15,7 @@ use vigilmon_tests::{background, wait};
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 
+const MANUAL: &str = "alerting/incoming-alerts.md";
 const START: &str = "2020-01-01T00:00:00Z";
 
 fn url(cli: &Cli) -> String {
@@ -49,26 +50,71 @@ fn wait_for_loss(cli: &Cli, about: &str) -> Value {
     })
 }
 
+/// The Alertmanager configuration on the setup page.
+fn dashboard_snippet(operator: &Visitor) -> String {
+    let page = operator.get("/alerts/incoming");
+    let (_, rest) = page.body.split_once("id=\"snippet-1\">").unwrap();
+    let (snippet, _) = rest.split_once("</code>").unwrap();
+    snippet.replace("&#39;", "'").replace("&#34;", "\"")
+}
+
+#[test]
+fn the_alertmanager_snippets_keep_the_previous_receivers() {
+    const PREVIOUS: &str = "    - receiver: pager
+      group_by: [namespace]
+      routes:
+        - {matchers: ['team=\"db\"'], receiver: dba}
+receivers:
+  - name: pager
+  - name: dba
+";
+    let up = Up::start(&Options::coordinator());
+    let manual = blocks(MANUAL, "yaml");
+    for snippet in [&manual[0], &dashboard_snippet(&Visitor::operator(&up))] {
+        let with_previous = snippet.replace("\nreceivers:\n", &format!("\n{PREVIOUS}"));
+        for (labels, alone, both) in [
+            ("alertname=DiskFull", "vigilmon", "vigilmon,pager"),
+            ("alertname=DiskFull team=db", "vigilmon", "vigilmon,dba"),
+            ("team=shop", "vigilmon", "vigilmon,pager"),
+            ("alertname=WatchdogStuck", "vigilmon", "vigilmon,pager"),
+            ("alertname=Watchdog", "discard", "pager"),
+            ("alertname=InfoInhibitor", "discard", "pager"),
+        ] {
+            let found = [snippet, &with_previous].map(|it| Alertmanager::receivers(it, labels));
+            assert_eq!(found, [alone, both], "{labels}");
+        }
+
+        // The previous route would inherit any other setting of the root.
+        let root = "route:\n  receiver: discard\n  routes:\n";
+        assert!(snippet.starts_with(root), "{snippet}");
+        let watchdog = manual[1].strip_prefix("route:\n  routes:\n").unwrap();
+        let (route, receiver) = watchdog.split_once("receivers:\n").unwrap();
+        let with_watchdog = with_previous.replace(root, &format!("{root}{route}")) + receiver;
+        for (labels, expected) in [
+            ("alertname=Watchdog", "watchdog,pager"),
+            ("alertname=DiskFull", "vigilmon,pager"),
+        ] {
+            assert_eq!(Alertmanager::receivers(&with_watchdog, labels), expected);
+        }
+    }
+}
+
 #[test]
 fn the_snippet_connects_alertmanager() {
     let fixture = Fixture::with_email();
     let operator = Visitor::operator(&fixture.up);
-    let page = operator.get("/alerts/incoming").shows("None since");
-    let snippet = page.body.split_once("id=\"snippet-1\">").unwrap().1;
-    let snippet = snippet
-        .split_once("</code>")
-        .unwrap()
-        .0
-        .replace("&#39;", "'");
-    let documented = blocks("alerting/incoming-alerts.md", "yaml").remove(0);
+    operator.get("/alerts/incoming").shows("None since");
+    let snippet = dashboard_snippet(&operator);
+    let documented = blocks(MANUAL, "yaml").remove(0);
     let placeholder = "https://vigilmon.example.com/ping/alerts/KEY";
     assert_eq!(
         snippet.trim(),
         documented.replace(placeholder, &url(&fixture.cli)).trim()
     );
-    let alertmanager = Alertmanager::with_config(
-        &snippet.replace("group_interval: 1m", "group_interval: 1s\n  group_wait: 0s"),
-    );
+    let alertmanager = Alertmanager::with_config(&snippet.replace(
+        "group_interval: 1m",
+        "group_interval: 1s\n      group_wait: 0s",
+    ));
     let set = |ends_at: &str| {
         let alerts = json!([{
             "labels": {"alertname": "DiskFull", "instance": "<b>db1</b>"},

@@ -86,16 +86,22 @@ fn recipients(ctx: &Viewer) -> BTreeSet<String> {
 
 fn snippets(url: &str) -> [Snippet; 3] {
     let alertmanager = format!(
-        "route:
-  receiver: vigilmon
-  group_by: ['...']
-  group_interval: 1m
-  repeat_interval: 5m
+        r#"route:
+  receiver: discard
+  routes:
+    - matchers: ['alertname!~"Watchdog|InfoInhibitor"']
+      receiver: vigilmon
+      group_by: ['...']
+      group_interval: 1m
+      repeat_interval: 5m
+      continue: true
+    # To keep your receivers, move your whole previous `route` here, as the last entry.
 receivers:
+  - name: discard
   - name: vigilmon
     webhook_configs:
       - url: {url}
-"
+"#
     );
     let grafana = format!(
         "# Also add a notification policy for this contact point, with
