@@ -24,8 +24,23 @@ pub const LABEL: (&str, &str) = ("incoming", "true");
 pub const RULE_LABEL: &str = "alertname";
 
 const NAME_MAX: usize = 100;
-/// The labels that distinguish the alerts of one rule, in order of preference.
-const INSTANCE_LABELS: [&str; 4] = ["rulename", "pod", "host", "instance"];
+/// The labels that identify what failed, in order of preference. `pod` is late, because it is often the
+/// exporter's.
+const RESOURCE_LABELS: [&str; 13] = [
+    "rulename",
+    "persistentvolumeclaim",
+    "deployment",
+    "statefulset",
+    "daemonset",
+    "job_name",
+    "mountpoint",
+    "queue",
+    "topic",
+    "backend",
+    "pod",
+    "device",
+    "name",
+];
 /// The number of labels in addition to [`LABEL`] and `alertname`.
 const OTHER_LABELS_MAX: usize = 62;
 const LABEL_KEY_MAX: usize = 63;
@@ -110,13 +125,31 @@ impl Alert {
     }
 }
 
-/// `DiskFull (db1:9100)`.
+/// `DiskFull (/var, db1:9100, shop, prod)`: the rule, what failed, its host, its namespace and its cluster.
+///
+/// It uses only known labels, so that it is constant while the alert fires, and a call reads no unexpected
+/// value aloud.
 fn name(labels: &Labels<'_>) -> String {
     let label = |key: &str| Some(line(labels.get(key)?, NAME_MAX)).filter(|it| !it.is_empty());
     let rule = label(RULE_LABEL).unwrap_or_else(|| "Alert".to_owned());
-    match INSTANCE_LABELS.into_iter().find_map(label) {
-        Some(instance) => line(&format!("{rule} ({instance})"), NAME_MAX),
-        None => rule,
+    // This exporter reports on the whole cluster, so its own address identifies nothing.
+    let instance =
+        label("instance").filter(|_| label("job").as_deref() != Some("kube-state-metrics"));
+    let candidates = [
+        RESOURCE_LABELS.into_iter().find_map(label),
+        label("node").or_else(|| label("host")).or(instance),
+        label("namespace"),
+        label("cluster"),
+    ];
+    let mut parts = Vec::new();
+    for part in candidates.into_iter().flatten() {
+        if !parts.contains(&part) {
+            parts.push(part);
+        }
+    }
+    match parts.is_empty() {
+        true => rule,
+        false => line(&format!("{rule} ({})", parts.join(", ")), NAME_MAX),
     }
 }
 
@@ -296,5 +329,33 @@ mod tests {
                 .is_truncated
         );
         assert_eq!(parse(EXAMPLE.parse().unwrap()).unwrap().alerts.len(), 1);
+    }
+
+    #[test]
+    fn the_name_lists_what_failed_and_where() {
+        for (mut labels, expected) in [
+            (
+                json!({"mountpoint": "/", "device": "sda1", "pod": "node-exporter-x7k2p", "instance": "node-3",
+                    "namespace": "monitoring", "cluster": "prod"}),
+                "Rule (/, node-3, monitoring, prod)",
+            ),
+            (
+                json!({"deployment": "search-worker", "job": "kube-state-metrics", "instance": "10.42.0.9:8443",
+                    "namespace": "core", "cluster": "prod"}),
+                "Rule (search-worker, core, prod)",
+            ),
+            (
+                json!({"job": "kube-state-metrics", "node": "node-3", "instance": "10.42.0.9:8443"}),
+                "Rule (node-3)",
+            ),
+            (
+                json!({"queue": " ", "pod": "db", "host": "", "instance": "db1", "namespace": "db"}),
+                "Rule (db, db1)",
+            ),
+            (json!({"job": "api", "team": "shop"}), "Rule"),
+        ] {
+            labels["alertname"] = json!("Rule");
+            assert_eq!(parse(json!({"labels": labels})).facts.name, expected);
+        }
     }
 }
