@@ -10,7 +10,7 @@ use vigilmon_model::annotations::{Annotations, DESCRIPTION_MAX, check_link};
 use vigilmon_model::id::{IncidentId, ProjectId};
 use vigilmon_model::identity::incoming_alert_id;
 use vigilmon_model::monitor::Severity;
-use vigilmon_model::outcome::{REASON_TEXT_MAX, Reason, ReasonCode};
+use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 
@@ -45,6 +45,11 @@ const RESOURCE_LABELS: [&str; 13] = [
 const OTHER_LABELS_MAX: usize = 62;
 const LABEL_KEY_MAX: usize = 63;
 const LABEL_VALUE_MAX: usize = 200;
+/// The annotations that can be the reason, in order of preference. Grafana sets `Error` if a query fails.
+const REASON_ANNOTATIONS: [&str; 4] = ["Error", "summary", "description", "message"];
+/// The annotation in which Grafana explains a state that it did not measure, such as `NoData` or `Paused`.
+const STATE_REASON: &str = "grafana_state_reason";
+const STATE_REASON_MAX: usize = 100;
 /// A time that is further ahead is treated as missing.
 const FUTURE_MAX: Duration = Duration::from_hours(1);
 
@@ -63,6 +68,8 @@ pub struct Alert {
     /// The value of its `incident` label, which an alert that Vigilmon itself sent has.
     pub origin: Option<IncidentId>,
     pub(super) reason: Reason,
+    /// See [`STATE_REASON`].
+    pub(super) state_reason: Option<String>,
     pub(super) starts_at: Option<Time>,
     pub(super) ends_at: Option<Time>,
 }
@@ -84,10 +91,19 @@ impl Request {
 
 impl Alert {
     fn parse(alert: &Value, project: ProjectId, now: Time) -> Self {
-        let pairs = alert["labels"].as_object().into_iter().flatten();
-        let labels: Labels<'_> = pairs
-            .filter_map(|(key, value)| Some((key.as_str(), text(value)?)))
-            .collect();
+        let labels = texts(&alert["labels"]);
+        let annotations = texts(&alert["annotations"]);
+        let state_reason = annotations
+            .get(STATE_REASON)
+            .map(|it| line(it, STATE_REASON_MAX))
+            .filter(|it| !it.is_empty());
+        let summary = summary(alert);
+        let reason = match &state_reason {
+            Some(state) => format!("{state}: {summary}"),
+            None => summary.clone(),
+        };
+        let reason = Reason::new(ReasonCode::AlertFiring, reason);
+        let shown = Some(summary.as_str()).filter(|it| reason.text.ends_with(*it));
         let label = |key| labels.get(key).map_or("", |it| it.trim());
         let time = |key| {
             let time = Time::parse_rfc3339(alert[key].as_str()?.trim()).ok()?;
@@ -106,7 +122,7 @@ impl Alert {
                 invert: false,
                 labels: kept_labels(&labels),
                 annotations: Annotations::stored(
-                    description(alert),
+                    description(&annotations, shown, link(&alert["generatorURL"])),
                     link(&alert["annotations"]["runbook_url"]),
                 ),
                 project,
@@ -118,7 +134,8 @@ impl Alert {
             },
             is_firing: !status.trim().eq_ignore_ascii_case("resolved"),
             origin: label("incident").parse().ok(),
-            reason: reason(alert),
+            reason,
+            state_reason,
             starts_at: time("startsAt"),
             ends_at: time("endsAt"),
         }
@@ -167,32 +184,65 @@ fn kept_labels(labels: &Labels<'_>) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn reason(alert: &Value) -> Reason {
-    let annotations = &alert["annotations"];
-    let values = [
-        &annotations["summary"],
-        &annotations["description"],
-        &alert["valueString"],
-    ];
-    let mut texts = values
-        .into_iter()
-        .filter_map(text)
-        .map(|it| line(&it, REASON_TEXT_MAX));
-    let text = texts.find(|it| !it.is_empty());
-    Reason::new(ReasonCode::AlertFiring, text.as_deref().unwrap_or("firing"))
+/// The text for the reason.
+fn summary(alert: &Value) -> String {
+    let annotations = REASON_ANNOTATIONS.map(|key| &alert["annotations"][key]);
+    let values = annotations.into_iter().chain([&alert["valueString"]]);
+    let mut lines = values.filter_map(text).map(|it| line(&it, DESCRIPTION_MAX));
+    lines
+        .find(|it| !it.is_empty())
+        .unwrap_or_else(|| "firing".to_owned())
 }
 
-fn description(alert: &Value) -> Option<String> {
-    let own = text(&alert["annotations"]["description"]).unwrap_or_default();
-    let own = cleaned(&own.replace("\r\n", "\n"), DESCRIPTION_MAX, |c| c == '\n');
-    let with_source = link(&alert["generatorURL"])
-        .map(|url| format!("{own}\nSource: {url}").trim_start().to_owned())
+/// The annotation `description`, and a line for each other one that fits. `shown` is the text that the
+/// reason contains in full.
+fn description(
+    annotations: &Labels<'_>,
+    shown: Option<&str>,
+    source: Option<String>,
+) -> Option<String> {
+    let own = annotations
+        .get("description")
+        .map(|it| it.replace("\r\n", "\n"))
+        .unwrap_or_default();
+    let mut description = cleaned(&own, DESCRIPTION_MAX, |c| c == '\n');
+    let mut room = DESCRIPTION_MAX - description.chars().count();
+    for (key, value) in annotations {
+        let (key, value) = (line(key, DESCRIPTION_MAX), line(value, DESCRIPTION_MAX));
+        // Keys with this prefix are Grafana's internal data.
+        let is_omitted = key.starts_with("__")
+            || ["", "description", "runbook_url", STATE_REASON].contains(&key.as_str())
+            || value.is_empty()
+            || shown == Some(value.as_str());
+        let separator = if description.is_empty() { "" } else { "\n" };
+        let entry = format!("{separator}{key}: {value}");
+        if !is_omitted && let Some(left) = room.checked_sub(entry.chars().count()) {
+            description.push_str(&entry);
+            room = left;
+        }
+    }
+    let with_source = source
+        .map(|url| {
+            format!("{description}\nSource: {url}")
+                .trim_start()
+                .to_owned()
+        })
         .filter(|it| it.chars().count() <= DESCRIPTION_MAX);
-    with_source.or(Some(own)).filter(|it| !it.is_empty())
+    with_source
+        .or(Some(description))
+        .filter(|it| !it.is_empty())
 }
 
 fn link(value: &Value) -> Option<String> {
     check_link("", value.as_str()?.trim(), "", &mut Problems::none())
+}
+
+/// The scalar members of an object.
+fn texts(object: &Value) -> Labels<'_> {
+    let pairs = object.as_object().into_iter().flatten();
+    pairs
+        .filter_map(|(key, value)| Some((key.as_str(), text(value)?)))
+        .collect()
 }
 
 fn text(value: &Value) -> Option<Cow<'_, str>> {
@@ -272,7 +322,7 @@ mod tests {
             (0..100).for_each(|n| labels[format!("a{n}")] = json!(true));
             let alert = parse(json!({
                 "status": value, "startsAt": value, "generatorURL": value, "fingerprint": value, "labels": labels,
-                "annotations": {"summary": value, "description": value, "runbook_url": "javascript:alert(1)"},
+                "annotations": {"summary": value, "description": value, &long: value, "grafana_state_reason": value, "runbook_url": "javascript:alert(1)"},
             }));
             let facts = &alert.facts;
             assert_eq!(
@@ -356,6 +406,49 @@ mod tests {
         ] {
             labels["alertname"] = json!("Rule");
             assert_eq!(parse(json!({"labels": labels})).facts.name, expected);
+        }
+    }
+
+    #[test]
+    fn the_reason_and_the_description_keep_the_annotations() {
+        let (long, too_long) = ("é".repeat(200), "x".repeat(DESCRIPTION_MAX));
+        let (shortened, in_full) = (format!("{}…", "é".repeat(148)), format!("summary: {long}"));
+        for (annotations, reason, description) in [
+            (json!({"message": "Full"}), "Full", None),
+            (
+                json!({"Error": "timeout", "summary": "Full", "description": "At 97%"}),
+                "timeout",
+                Some("At 97%\nsummary: Full"),
+            ),
+            (
+                json!({"grafana_state_reason": "NoData", "summary": "Full", "title": "Full"}),
+                "NoData: Full",
+                None,
+            ),
+            (
+                json!({"summary": "Disk 5", "disk": 5, "__orgId__": "1", "runbook_url": "wiki", "empty": " "}),
+                "Disk 5",
+                Some("disk: 5"),
+            ),
+            (
+                json!({"a": too_long, "b": "1\n2"}),
+                "firing",
+                Some("b: 1 2"),
+            ),
+            (
+                json!({"summary": long}),
+                shortened.as_str(),
+                Some(in_full.as_str()),
+            ),
+        ] {
+            let alert = parse(json!({"annotations": annotations}));
+            assert_eq!(
+                (
+                    alert.reason.text.as_str(),
+                    alert.facts.annotations.description()
+                ),
+                (reason, description)
+            );
         }
     }
 }

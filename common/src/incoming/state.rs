@@ -64,6 +64,8 @@ pub struct AlertState {
     seen_at: Time,
     /// When the hold ends, or the relapse is notified.
     deadline: Option<Time>,
+    /// Why the resolution that began the current hold is not a recovery. It is not stored.
+    unobserved_rule: Option<String>,
 }
 
 /// When the hold of an alert's open incident ends, or its relapse is notified.
@@ -92,6 +94,7 @@ impl AlertState {
             fired_at: None,
             seen_at: now.steady,
             deadline: None,
+            unobserved_rule: None,
         }
     }
 
@@ -155,8 +158,19 @@ impl AlertState {
         if !alert.is_firing {
             let is_outdated = alert.ends_at.is_some_and(|at| Some(at) < self.known_start);
             if self.firing().is_some() && !is_outdated {
-                let rule = "the sender reported the alert as resolved";
-                effects.extend(self.end(Resolution::Recovered, rule, constants, now));
+                let (resolution, rule) = match &alert.state_reason {
+                    Some(state) => (
+                        Resolution::Unobserved,
+                        format!(
+                            "the sender ended the alert with the reason \"{state}\", so recovery is unconfirmed"
+                        ),
+                    ),
+                    None => (
+                        Resolution::Recovered,
+                        "the sender reported the alert as resolved".to_owned(),
+                    ),
+                };
+                effects.extend(self.end(resolution, &rule, constants, now));
             }
             return effects;
         }
@@ -193,6 +207,9 @@ impl AlertState {
             return is_expired.then(|| self.close(Resolution::Unobserved, now.wall, rule, now))?;
         }
         if let Some(since) = held_since {
+            if let Some(rule) = self.unobserved_rule.take() {
+                return self.close(Resolution::Unobserved, since, &rule, now);
+            }
             let hold = duration::format(constants.flap_hold);
             let rule = format!("the flapping alert has stayed resolved for {hold}");
             return self.close(Resolution::Recovered, since, &rule, now);
@@ -277,6 +294,7 @@ impl AlertState {
         }
         self.log.open.as_mut()?.up_spans.begin(now.wall);
         self.deadline = Some(now.steady + hold);
+        self.unobserved_rule = (resolution == Resolution::Unobserved).then(|| rule.to_owned());
         Some(Effect::Held)
     }
 

@@ -67,7 +67,11 @@ impl World {
 
     fn send(&mut self, status: &str, start: Option<u32>, end: Option<u32>) {
         let [start, end] = [start, end].map(|it| it.map(|it| minute(it).to_rfc3339()));
-        let body = json!({"alerts": [{"status": status, "startsAt": start, "endsAt": end}]});
+        self.receive(&json!({"status": status, "startsAt": start, "endsAt": end}));
+    }
+
+    fn receive(&mut self, alert: &serde_json::Value) {
+        let body = json!({"alerts": [alert]});
         let now = self.now();
         let alerts = Request::parse(&body, ProjectId::DEFAULT, now.wall)
             .unwrap()
@@ -199,6 +203,36 @@ fn a_flapping_alert_resolves_after_the_hold_also_across_a_restart() {
         (last.resolution, last.ended_at),
         (Some(Resolution::Recovered), Some(minute(5)))
     );
+}
+
+#[test]
+fn a_resolution_with_a_state_reason_is_not_a_recovery() {
+    let paused = json!({"status": "resolved", "annotations": {"grafana_state_reason": "Paused"}});
+    let assert_unobserved = |world: &World| {
+        let last = world.stored.values().last().unwrap();
+        assert_eq!(last.resolution, Some(Resolution::Unobserved));
+        assert!(last.transitions.last().unwrap().note.contains("Paused"));
+    };
+    let mut world = World::new();
+    world.fire(0);
+    world.receive(&paused);
+    assert_unobserved(&world);
+
+    for recovers in [false, true] {
+        let mut world = World::held();
+        world.fire(5);
+        world.receive(&paused);
+        assert!(world.state.incident().unwrap().up_since().is_some());
+        if recovers {
+            world.fire(5);
+            world.resolve();
+        }
+        world.wait(20);
+        match recovers {
+            true => assert_eq!(world.resolutions()[2], Some(Resolution::Recovered)),
+            false => assert_unobserved(&world),
+        }
+    }
 }
 
 #[test]
