@@ -212,6 +212,13 @@ impl Incident {
         (facts.is_incoming() && self.is_open() && self.up_since().is_none()).then_some(facts)
     }
 
+    /// As [`Self::firing_alert`], but only if it is critical. Summaries treat these like outages.
+    #[must_use]
+    pub fn firing_critical_alert(&self) -> Option<&MonitorFacts> {
+        self.firing_alert()
+            .filter(|_| self.severity == Severity::Critical)
+    }
+
     /// Creates an open incident without regions or transitions.
     #[must_use]
     pub fn new(

@@ -1,14 +1,18 @@
 //! Summarizes the figures of one period as the `data.report` object of a `report.uptime` event.
 //!
-//! Reports go to customers, so they contain only names and figures: no targets, labels or reasons.
+//! Reports go to customers, so they contain only names and figures: no targets, labels or reasons. The
+//! names of incoming alerts are derived from labels, so a channel that only receives reports gets none.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use vigilmon_model::name::has_labels;
 use vigilmon_model::time::Time;
 
 use super::{Frequency, Period, Target};
+use crate::incident::{Incident, MonitorFacts};
+use crate::incoming::ListEntry;
 use crate::notify::body::Seconds;
 use crate::notify::zone::Zone;
 use crate::uptime::report::{Totals, worst_first};
@@ -50,6 +54,35 @@ pub struct Summary {
     pub monitors: Vec<MonitorFigures>,
     /// The report in the dashboard. `None` for a channel that only receives reports.
     pub url: Option<String>,
+    /// `None` for a channel that only receives reports.
+    pub firing: Option<Firing>,
+}
+
+/// The critical incoming alerts that are firing when a report is created.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct Firing {
+    /// The number of alerts, including those that the list omits.
+    pub total: usize,
+    /// Sorted by name.
+    pub alerts: Vec<ListEntry>,
+}
+
+impl Firing {
+    /// Those among `incidents` that have all of `labels`.
+    pub fn among<'a>(
+        incidents: impl Iterator<Item = &'a Incident>,
+        labels: &BTreeMap<String, String>,
+    ) -> Self {
+        let mut firing: Vec<&MonitorFacts> = incidents
+            .filter_map(Incident::firing_critical_alert)
+            .filter(|it| has_labels(&it.labels, labels))
+            .collect();
+        firing.sort_by(|a, b| a.name.cmp(&b.name));
+        let total = firing.len();
+        let mut alerts = ListEntry::of_alerts(firing);
+        alerts.truncate(LIST_MAX);
+        Self { total, alerts }
+    }
 }
 
 /// Numbers of monitors, including those that the lists omit.
@@ -116,6 +149,7 @@ impl Summary {
             total: covered.len(),
             monitors: covered.iter().take(LIST_MAX).map(figures).collect(),
             url,
+            firing: None,
         }
     }
 }

@@ -69,8 +69,12 @@ fn unmatched<'a>(
 ) -> Option<String> {
     let wanted = Some(&report.labels).filter(|it| !it.is_empty())?;
     let warning = crate::objective::unmatched(wanted, watched)?;
+    let effect = match report.only {
+        true => "will be empty",
+        false => "can list only incoming alerts",
+    };
     Some(format!(
-        "{warning}, so the report will be empty; check the report labels"
+        "{warning}, so the report {effect}; check the report labels"
     ))
 }
 

@@ -3,6 +3,7 @@
 use vigilmon_model::plural::counted;
 
 use super::{Marker, Message, span};
+use crate::incoming::ListEntry;
 use crate::notify::zone::Zone;
 use crate::report::{MonitorFigures, Summary};
 
@@ -71,6 +72,10 @@ pub(super) fn of_report(report: &Summary) -> Message {
         .filter_map(|it| Some(format!("{} ({})", it.name, late_start(it, report)?)));
     message.add_fact("Added", list(added.clone(), added.count()));
     message.add_fact("Down now", list(report.down.iter().cloned(), counts.down));
+    if let Some(firing) = &report.firing {
+        let shown = firing.alerts.iter().take(LISTED_MAX);
+        message.add_fact("Firing now", ListEntry::join(shown, firing.total));
+    }
     let not_observed = report.not_observed.iter().cloned();
     message.add_fact("Not observed", list(not_observed, counts.not_observed));
     message
@@ -162,7 +167,7 @@ fn list(items: impl Iterator<Item = String>, count: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::sample;
+    use crate::report::{Firing, sample};
 
     #[test]
     fn a_report_lists_missed_targets_outages_and_gaps() {
@@ -230,5 +235,24 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn firing_alerts_are_listed_also_without_monitors() {
+        let text = |rules: usize| {
+            let entry = |n| ListEntry {
+                name: format!("Rule{n} (2 alerts)"),
+                count: 2,
+            };
+            let mut report = sample(None, &[]);
+            report.firing = Some(Firing {
+                total: 2 * rules,
+                alerts: (0..rules).map(entry).collect(),
+            });
+            of_report(&report).to_text()
+        };
+        assert!(!text(0).contains("Firing now"));
+        assert!(text(1).contains("Firing now: Rule0 (2 alerts)\n"));
+        assert!(text(12).contains("Rule9 (2 alerts) and 4 more\n"));
     }
 }

@@ -96,7 +96,12 @@ pub(super) fn optional_fields() -> Vec<Body> {
     }
     // These events are opt-in. They are not in `all`, so that a template need not handle them.
     bodies.push(shift());
-    bodies.push(crate::report::sample(Some(99.9), &[("api", 30, 3_600)]).into_body(AT));
+    let mut report = crate::report::sample(Some(99.9), &[("api", 30, 3_600)]);
+    report.firing = Some(crate::report::Firing {
+        total: 1,
+        alerts: crate::incoming::ListEntry::merged([("DiskFull".to_owned(), None)]),
+    });
+    bodies.push(report.into_body(AT));
     bodies
 }
 

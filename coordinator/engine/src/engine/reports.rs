@@ -12,7 +12,7 @@ use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::{Scope, Subject};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::report::{
-    ChannelReport, Covered, Period, Schedule, Step, Summary, dashboard_link,
+    ChannelReport, Covered, Firing, Period, Schedule, Step, Summary, dashboard_link,
 };
 
 use super::command::{Actor, CommandError, Object, not_found};
@@ -121,7 +121,7 @@ impl Handle {
             .await
     }
 
-    /// The serialized event. All of it is derived from the monitors that have the report's labels.
+    /// The serialized event. All of it is derived from the monitors and alerts that have the report's labels.
     async fn report_body(&self, basis: &Basis, period: &Period) -> Result<String, CommandError> {
         let settings = &basis.report.settings;
         let mut watched = self.watched_with_labels(&settings.labels);
@@ -141,7 +141,11 @@ impl Handle {
         let routing = self.project.routing();
         let link = (!settings.only)
             .then(|| dashboard_link(&routing.public_url, period, &basis.zone, &settings.labels));
-        let summary = Summary::new(period, &basis.zone, settings.target, covered, link);
+        let mut summary = Summary::new(period, &basis.zone, settings.target, covered, link);
+        if !settings.only {
+            let open = self.incidents(true);
+            summary.firing = Some(Firing::among(open.iter().map(|it| &**it), &settings.labels));
+        }
         Ok(summary.into_body(self.context.clock.now()).to_json())
     }
 

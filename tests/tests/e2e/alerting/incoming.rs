@@ -285,3 +285,55 @@ fn a_standby_forwards_a_large_request_and_a_failover_repeats_no_page() {
     assert_eq!(post(&url, alerts), 200);
     assert_eq!(open_incidents(&cli), before);
 }
+
+#[test]
+fn an_acknowledged_critical_alert_stays_in_headlines_and_team_reports() {
+    let fixture = Fixture::start();
+    let (cli, url) = (&fixture.cli, url(&fixture.cli));
+    let operator = Visitor::operator(&fixture.up);
+    let alerts = [
+        ("Disk", "page", "shop", "db1"),
+        ("Disk", "page", "shop", "db2"),
+        ("Lag", "page", "core", "db1"),
+        ("Slow", "warning", "shop", "db1"),
+    ];
+    let alerts = alerts.map(|(name, severity, team, host)| {
+        json!({"labels": {"alertname": name, "severity": severity, "team": team, "host": host}})
+    });
+    assert_eq!(post(&url, alerts), 200);
+    for incident in open_incidents(cli) {
+        cli.ok(&["incident", "ack", incident["id"].as_str().unwrap()]);
+    }
+    let headline = ">3 critical alerts are firing<";
+    for path in ["/", "/wall"] {
+        operator.get(path).shows(headline).shows("Disk (2 alerts)");
+        let filtered = operator.get(&format!("{path}?q=api")).expect(200);
+        assert!(!filtered.body.contains(headline), "{path}");
+    }
+
+    let firing = json!({"total": 2, "alerts": [{"name": "Disk (2 alerts)", "count": 2}]});
+    for (name, only, expected) in [("team", false, firing), ("customer", true, Value::Null)] {
+        let webhook = fixture.receiver.url(name);
+        let report = format!("--report daily --report-label team=shop --report-only={only}");
+        ok(
+            cli,
+            &format!("channel add {name} --webhook {webhook} --secret {SECRET} {report}"),
+        );
+        ok(cli, &format!("channel test {name} --report"));
+        let report = fixture
+            .receiver
+            .wait_for(name, "the report", WAIT_TIMEOUT, |it| {
+                it.kind() == "report.uptime"
+            });
+        assert_eq!(report.body["data"]["report"]["firing"], expected);
+    }
+
+    let job = cli.json(&["heartbeat", "add", "job", "--every", "1h"]);
+    let fail = format!("{}/fail", job["ping_url"].as_str().unwrap());
+    assert_eq!(send(Method::POST, &fail, "").0, 200);
+    for path in ["/", "/wall"] {
+        wait::until_true("the outage replaces the headline", WAIT_TIMEOUT, || {
+            operator.get(path).body.contains("heartbeat is down<")
+        });
+    }
+}

@@ -1,12 +1,13 @@
 //! Findings about open incidents.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use vigilmon_common::decide::ALERTS_AGAIN;
 use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::fleet::unjudged::outages;
-use vigilmon_common::incident::{Incident, Scope, Subject};
+use vigilmon_common::incident::{Incident, MonitorFacts, Scope, Subject};
+use vigilmon_common::incoming::ListEntry;
 use vigilmon_common::notify::matching::{self, Case};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::ReasonCode;
@@ -176,15 +177,11 @@ pub(super) fn incidents(
                 Some(finding("incidents", level, text, &remedy))
             }
             Subject::Monitor(facts) if facts.is_incoming() => None,
-            Subject::Monitor(facts) => {
-                let age = now.since(incident.started_at);
-                (age > LONG_RUNNING).then(|| {
-                    let days = counted(age.as_secs() / LONG_RUNNING.as_secs(), "day");
-                    let text = format!("{} has been down for {days}", facts.name);
-                    let remedy = "fix the target, or pause or remove the monitor";
-                    finding("incidents", FindingLevel::Warn, text, remedy)
-                })
-            }
+            Subject::Monitor(facts) => long_running_days(incident, now).map(|days| {
+                let text = format!("{} has been down for {}", facts.name, counted(days, "day"));
+                let remedy = "fix the target, or pause or remove the monitor";
+                finding("incidents", FindingLevel::Warn, text, remedy)
+            }),
         }
     });
     or_ok(
@@ -192,9 +189,41 @@ pub(super) fn incidents(
         unrouted_regional(open, routing)
             .into_iter()
             .chain(found)
+            .chain(long_running_alerts(open, now))
             .collect(),
         format!("{} open, none long-running", open.len()),
     )
+}
+
+/// The age of an incident in whole days, if it is long-running.
+fn long_running_days(incident: &Incident, now: Time) -> Option<u64> {
+    let age = now.since(incident.started_at);
+    (age > LONG_RUNNING).then_some(age.as_secs() / LONG_RUNNING.as_secs())
+}
+
+/// The oldest first. The alerts of one rule and age share a finding, so that a storm displaces no other.
+fn long_running_alerts(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Finding> {
+    let mut by_days: BTreeMap<u64, Vec<&MonitorFacts>> = BTreeMap::new();
+    for incident in open {
+        if let Some(facts) = incident.firing_critical_alert()
+            && let Some(days) = long_running_days(incident, now)
+        {
+            by_days.entry(days).or_default().push(facts);
+        }
+    }
+    let remedy = "fix the cause, or change the rule or its severity in the sender";
+    let mut found = Vec::new();
+    for (days, alerts) in by_days.into_iter().rev() {
+        for entry in ListEntry::of_alerts(alerts) {
+            let text = format!(
+                "{} has been firing for {}",
+                entry.name,
+                counted(days, "day")
+            );
+            found.push(finding("incidents", FindingLevel::Warn, text, remedy));
+        }
+    }
+    found
 }
 
 fn is_found_elsewhere(code: ReasonCode) -> bool {
@@ -202,4 +231,60 @@ fn is_found_elsewhere(code: ReasonCode) -> bool {
         code,
         ReasonCode::RegionLost | ReasonCode::MonitorsUnjudged | ReasonCode::NeverPinged
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::json;
+    use vigilmon_common::id::{IncidentId, ProjectId};
+    use vigilmon_common::incoming::Request;
+    use vigilmon_common::outcome::Reason;
+
+    use super::*;
+
+    #[test]
+    fn only_a_critical_alert_that_is_firing_is_long_running() {
+        let start = Time::from_secs(1_772_359_200);
+        let open = |name: &str, severity: &str| {
+            let body = json!({"alerts": [{"labels": {"alertname": name, "severity": severity}}]});
+            let alert = Request::parse(&body, ProjectId::DEFAULT, start)
+                .unwrap()
+                .alerts
+                .remove(0);
+            Incident::new(
+                IncidentId::from_bytes([1; 16]),
+                Scope::Global,
+                alert.severity,
+                Subject::Monitor(alert.facts),
+                Reason::new(ReasonCode::AlertFiring, "firing"),
+                start,
+                start,
+            )
+        };
+        let mut held = open("Flapping", "page");
+        held.up_spans.since = Some(start);
+        let storm = || open("Storm", "page");
+        let all = [
+            storm(),
+            open("Disk", "page"),
+            storm(),
+            open("Slow", "warning"),
+            held,
+        ]
+        .map(Arc::new);
+        let texts = |days: u32| {
+            let findings = incidents(&all, &Routing::default(), start + LONG_RUNNING * days);
+            Vec::from_iter(findings.into_iter().map(|it| it.text))
+        };
+        assert_eq!(texts(0), ["5 open, none long-running"]);
+        assert_eq!(
+            texts(3),
+            [
+                "Storm (2 alerts) has been firing for 3 days",
+                "Disk has been firing for 3 days"
+            ]
+        );
+    }
 }

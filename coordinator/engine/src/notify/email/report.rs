@@ -28,6 +28,7 @@ pub(super) fn of(entry: &OutboxEntry) -> Option<Box<Summary>> {
 
 pub(super) fn parts(message: &Message, report: &Summary) -> askama::Result<(String, String)> {
     let marker = match report.uptime_percent {
+        _ if report.firing.as_ref().is_some_and(|it| it.total > 0) => Marker::Yellow,
         None => Marker::Grey,
         Some(_) if report.counts.below_target + report.counts.down > 0 => Marker::Yellow,
         Some(_) => Marker::Green,

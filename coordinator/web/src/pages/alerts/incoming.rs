@@ -141,6 +141,21 @@ fn incidents_path(state: &str) -> String {
     link("/incidents", &[("state", state), ("label", &label)])
 }
 
+/// The headline of the overview and the wall display, if critical alerts are firing. That of a monitor or
+/// heartbeat that is down takes precedence.
+pub(crate) fn firing_headline(ctx: &Viewer) -> Option<String> {
+    let open = ctx.incidents(true);
+    match open
+        .iter()
+        .filter_map(|it| it.firing_critical_alert())
+        .count()
+    {
+        0 => None,
+        1 => Some("1 critical alert is firing".to_owned()),
+        count => Some(format!("{count} critical alerts are firing")),
+    }
+}
+
 /// The overview's line about the alerts that are firing.
 pub(crate) struct FiringAlerts {
     pub(crate) class: &'static str,

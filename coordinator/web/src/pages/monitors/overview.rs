@@ -13,7 +13,7 @@ use self::rows::Section;
 use super::bulk::Notice;
 use super::first_steps::FirstSteps;
 use crate::pages::alerts::channels::on_call::OnCall;
-use crate::pages::alerts::incoming::FiringAlerts;
+use crate::pages::alerts::incoming::{FiringAlerts, firing_headline};
 use crate::pages::alerts::silences::Silences;
 use crate::pages::components::format::failing_label;
 use crate::pages::components::list::{ListControls, count_phrase};
@@ -123,6 +123,10 @@ pub(crate) async fn page(
                 failing,
             )
         });
+    let headline = match firing_headline(&ctx) {
+        Some(text) if !query.is_filtered() && headline.0 != "down" => ("down", text),
+        _ => headline,
+    };
     let unacknowledged = incidents::unacknowledged_count(&ctx, None);
     let recent_incidents = match unacknowledged {
         0 => RecentIncidents::of(&ctx).await?,

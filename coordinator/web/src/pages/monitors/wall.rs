@@ -14,6 +14,7 @@ use vigilmon_common::plural::counted;
 
 use super::overview::rows::why;
 use super::overview::{OverviewQuery, STATUSES, label, rank};
+use crate::pages::alerts::incoming::{FiringAlerts, firing_headline};
 use crate::pages::components::format::{HtmlTime, failing_label};
 use crate::pages::components::history_bar::{HistoryBar, HistoryBars};
 use crate::pages::components::list::count_phrase;
@@ -83,6 +84,8 @@ struct WallPage {
     verdict: (State, String),
     counts: BTreeMap<State, usize>,
     system: SystemIncidents,
+    /// Only while a critical alert is firing, and without filters.
+    firing: Option<FiringAlerts>,
     cards: Vec<Card>,
     tiles: Vec<Tile>,
 }
@@ -117,6 +120,7 @@ pub(crate) async fn page(
         HtmlTime::at(ctx.now()),
     );
     let outages = outages_without_quorum(&ctx);
+    let is_filtered = query.is_filtered() || query.status.is_some();
     let mut page = {
         let resources = ctx.resources();
         let entries = entries(&ctx, &resources, &query, &outages);
@@ -132,11 +136,7 @@ pub(crate) async fn page(
             bar: None,
         };
         WallPage {
-            verdict: verdict(
-                &entries,
-                query.is_filtered() || query.status.is_some(),
-                failing_label(&resources),
-            ),
+            verdict: verdict(&entries, is_filtered, failing_label(&resources)),
             counts: board::counts(&entries),
             cards: problems.iter().map(card).collect(),
             tiles: match &query.group {
@@ -147,8 +147,15 @@ pub(crate) async fn page(
             query,
             now,
             system,
+            firing: None,
         }
     };
+    if !is_filtered && let Some(text) = firing_headline(&ctx) {
+        page.firing = FiringAlerts::of(&ctx);
+        if page.verdict.0 != State::Down {
+            page.verdict = (State::Down, text);
+        }
+    }
     add_details(&ctx, &mut page.cards).await?;
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
