@@ -33,7 +33,7 @@ impl Silence {
         let severities: Vec<_> = self.severity.iter().map(|one| one.as_str()).collect();
         let mut words = vec![severities.join(" and "), "notifications for".to_owned()];
         words.push(match self.monitors.as_slice() {
-            [] => "all monitors and heartbeats".to_owned(),
+            [] => "all monitors, heartbeats and incoming alerts".to_owned(),
             names => abbreviated(names.iter().map(Name::as_str)),
         });
         if !self.labels.is_empty() {

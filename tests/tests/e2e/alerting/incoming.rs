@@ -181,7 +181,8 @@ fn an_alert_survives_a_crash_escalates_and_pages_once() {
     assert_eq!(post(&url, [json!({"labels": {"incident": id}})]), 200);
     assert_eq!(open_incidents(&cli).len(), 1);
     ok(&cli, &format!("incident ack {id}"));
-    assert!(fails(&cli, &format!("incident resolve {id}"), 1).contains("still firing"));
+    let error = fails(&cli, &format!("incident resolve {id}"), 1);
+    assert!(error.contains("the sender has not resolved"), "{error}");
     ok(&cli, &format!("incident resolve {id} --force"));
     assert_eq!(post(&url, [alert("Disk", "page")]), 200);
     fixture
@@ -336,4 +337,32 @@ fn an_acknowledged_critical_alert_stays_in_headlines_and_team_reports() {
             operator.get(path).body.contains("heartbeat is down<")
         });
     }
+}
+
+/// Sends a firing and its resolution.
+fn fire_and_resolve(url: &str, mut alert: Value) {
+    assert_eq!(post(url, [alert.clone()]), 200);
+    alert["status"] = json!("resolved");
+    assert_eq!(post(url, [alert]), 200);
+}
+
+#[test]
+fn the_dashboard_describes_held_alerts() {
+    let up = Up::start(&Options::coordinator());
+    let (url, operator) = (url(&up.cli()), Visitor::operator(&up));
+    for _ in 0..3 {
+        fire_and_resolve(&url, alert("Disk", "page"));
+    }
+    // Without a channel, a system incident is open too.
+    let incidents = || operator.get("/incidents?label=alertname=Disk");
+    let list = incidents().shows(">flapping<");
+    assert!(!list.body.contains(">ongoing<"));
+    assert_eq!(post(&url, [alert("Disk", "page")]), 200);
+    incidents().shows(">ongoing<");
+
+    let everything = "Everything, including incoming alerts";
+    operator.get("/new/silence").shows(everything);
+    let fields = [("scope", "all"), ("for", "1h")];
+    operator.post("/new/silence", &fields).expect(303);
+    operator.get("/alerts/silences").shows(everything);
 }

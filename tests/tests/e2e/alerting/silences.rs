@@ -356,7 +356,7 @@ fn doctor_and_the_dashboard_show_active_silences() {
     }
     let listed = fixture.cli.json(&["maintenance", "list"]);
     let ends_at = listed[0]["next"][0]["ends_at"].as_str().unwrap();
-    let scope = "notifications for all monitors and heartbeats with team=web";
+    let scope = "notifications for all monitors, heartbeats and incoming alerts with team=web";
 
     let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
     let finding = format!(

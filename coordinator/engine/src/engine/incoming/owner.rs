@@ -279,7 +279,7 @@ impl Owner {
             .filter(|it| it.id == action.incident);
         if let (Some(firing), ActionKind::Resolve { force: false }) = (firing, &action.kind) {
             let error = CommandError::Refused {
-                message: format!("the incident for `{}` cannot be resolved: the alert is still firing", name(firing)),
+                message: format!("the incident for `{}` cannot be resolved: the sender has not resolved the alert", name(firing)),
                 hint: "acknowledge it (`incident ack`), or add --force; the sender's next repeat then pages again".to_owned(),
             };
             return drop(action.reply.send(Err(error)));

@@ -20,6 +20,8 @@ pub(crate) struct IncidentRow {
     pub(crate) is_incoming: bool,
     pub(crate) started: HtmlTime,
     pub(crate) duration: Option<String>,
+    /// Whether the failure has ended, and only flapping keeps the incident open.
+    pub(crate) is_held: bool,
 }
 
 impl IncidentRow {
@@ -40,6 +42,7 @@ impl IncidentRow {
             is_incoming: incident.is_incoming(),
             started: HtmlTime::at(incident.started_at),
             duration: incident.duration().map(format_duration),
+            is_held: incident.up_since().is_some(),
         }
     }
 }

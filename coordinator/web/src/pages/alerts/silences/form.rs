@@ -35,7 +35,7 @@ static LAYOUT: Layout = Layout {
             fields: &[
                 field_layout("name", "Name").example("db-upgrade").hint(""),
                 field_layout("scope", "Applies to")
-                    .cases(&[("selected", "Selected monitors and heartbeats"), ("all", "All monitors and heartbeats")])
+                    .cases(&[("selected", "Selected monitors and heartbeats"), ("all", "Everything, including incoming alerts")])
                     .hint("Notifications are held. Checks continue to run, and incidents still open."),
                 field_layout("monitor", "Monitors and heartbeats").only_for("selected").watched().without_default().example("my-site")
                     .hint("One name per line. Leave empty to select by label."),
@@ -425,7 +425,8 @@ impl<'a> SilenceForm<'a> {
             && matchers == v1::SilenceMatch::default()
             && values.lines("labels").is_empty()
         {
-            let remedy = "enter a name or a label, or select “All monitors and heartbeats”";
+            let remedy =
+                "enter a name or a label, or select “Everything, including incoming alerts”";
             problems.add("monitor", "nothing is selected", remedy);
         }
         let name = (self.kind == Kind::Maintenance).then(|| values.one("name").trim().to_owned());

@@ -198,7 +198,10 @@ fn heading(silence: &Silence) -> String {
         .map(|(key, value)| format!("{key}={value}"));
     let matchers: Vec<String> = names.chain(labels).collect();
     match matchers.is_empty() {
-        true => "All monitors and heartbeats".to_owned(),
+        true if silence.severity.is_empty() && silence.channels.is_empty() => {
+            "Everything, including incoming alerts".to_owned()
+        }
+        true => "All monitors, heartbeats and incoming alerts".to_owned(),
         false => abbreviated(matchers.iter().map(String::as_str)),
     }
 }
