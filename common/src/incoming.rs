@@ -21,5 +21,6 @@ pub use limits::Usage;
 pub use list::ListEntry;
 pub(crate) use list::rule;
 pub use losses::{Loss, Losses, is_unrouted};
+pub(crate) use request::with_source_line;
 pub use request::{Alert, EXAMPLE, LABEL, RULE_LABEL, Request};
 pub use state::{AlertState, Effect, Now, deadline};

@@ -50,6 +50,8 @@ const REASON_ANNOTATIONS: [&str; 4] = ["Error", "summary", "description", "messa
 /// The annotation in which Grafana explains a state that it did not measure, such as `NoData` or `Paused`.
 const STATE_REASON: &str = "grafana_state_reason";
 const STATE_REASON_MAX: usize = 100;
+/// The fields that link to an alert in its sender, in order of preference. Only Grafana sets the first two.
+const SOURCE_FIELDS: [&str; 3] = ["panelURL", "dashboardURL", "generatorURL"];
 /// A time that is further ahead is treated as missing.
 const FUTURE_MAX: Duration = Duration::from_hours(1);
 
@@ -110,6 +112,7 @@ impl Alert {
             // Senders write the year 1 for a time that is not set.
             (time > Time::EPOCH && time <= now + FUTURE_MAX).then_some(time)
         };
+        let source = SOURCE_FIELDS.into_iter().find_map(|key| link(&alert[key]));
         let fingerprint = text(&alert["fingerprint"]).unwrap_or_default();
         let pairs = labels.iter().map(|(key, value)| (*key, value.as_ref()));
         let status = alert["status"].as_str().unwrap_or_default();
@@ -121,9 +124,10 @@ impl Alert {
                 target: String::new(),
                 invert: false,
                 labels: kept_labels(&labels),
-                annotations: Annotations::stored(
-                    description(&annotations, shown, link(&alert["generatorURL"])),
+                annotations: Annotations::with_source(
+                    description(&annotations, shown, source.as_deref()),
                     link(&alert["annotations"]["runbook_url"]),
+                    source,
                 ),
                 project,
             },
@@ -195,18 +199,23 @@ fn summary(alert: &Value) -> String {
 }
 
 /// The annotation `description`, and a line for each other one that fits. `shown` is the text that the
-/// reason contains in full.
+/// reason contains in full. The other annotations never displace the line with the `source` URL.
 fn description(
     annotations: &Labels<'_>,
     shown: Option<&str>,
-    source: Option<String>,
+    source: Option<&str>,
 ) -> Option<String> {
     let own = annotations
         .get("description")
         .map(|it| it.replace("\r\n", "\n"))
         .unwrap_or_default();
     let mut description = cleaned(&own, DESCRIPTION_MAX, |c| c == '\n');
-    let mut room = DESCRIPTION_MAX - description.chars().count();
+    let used = match source.and_then(|url| with_source_line(&description, url)) {
+        // A first line of description adds a line break.
+        Some(text) => text.chars().count() + usize::from(description.is_empty()),
+        None => description.chars().count(),
+    };
+    let mut room = DESCRIPTION_MAX.saturating_sub(used);
     for (key, value) in annotations {
         let (key, value) = (line(key, DESCRIPTION_MAX), line(value, DESCRIPTION_MAX));
         // Keys with this prefix are Grafana's internal data.
@@ -221,16 +230,15 @@ fn description(
             room = left;
         }
     }
-    let with_source = source
-        .map(|url| {
-            format!("{description}\nSource: {url}")
-                .trim_start()
-                .to_owned()
-        })
-        .filter(|it| it.chars().count() <= DESCRIPTION_MAX);
-    with_source
-        .or(Some(description))
-        .filter(|it| !it.is_empty())
+    Some(description).filter(|it| !it.is_empty())
+}
+
+/// A description followed by a line with the source URL, as notifications show it. `None` if that is too long.
+pub(crate) fn with_source_line(description: &str, url: &str) -> Option<String> {
+    let text = format!("{description}\nSource: {url}")
+        .trim_start()
+        .to_owned();
+    (text.chars().count() <= DESCRIPTION_MAX).then_some(text)
 }
 
 fn link(value: &Value) -> Option<String> {
@@ -296,8 +304,11 @@ mod tests {
         assert_eq!((alert.severity, alert.is_firing), (Severity::Warning, true));
         assert_eq!(alert.reason.text, "At 97%.  Act now.");
         let annotations = &alert.facts.annotations;
-        let description = "At 97%.\nAct now.\nSource: http://prometheus.test/graph";
-        assert_eq!(annotations.description(), Some(description));
+        assert_eq!(annotations.description(), Some("At 97%.\nAct now."));
+        assert_eq!(
+            annotations.source_url(),
+            Some("http://prometheus.test/graph")
+        );
         assert_eq!(annotations.runbook_url(), Some("https://wiki.test/disk"));
         assert_eq!(
             (alert.starts_at, alert.ends_at),

@@ -124,6 +124,9 @@ pub struct MonitorPart {
     pub description: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runbook_url: Option<String>,
+    /// Only an incoming alert can have one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_url: Option<String>,
     /// How many monitors and heartbeats depend on it, directly or not. Absent if none do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dependents: Option<u32>,
@@ -474,6 +477,7 @@ fn monitor_part(facts: &MonitorFacts) -> MonitorPart {
         labels: facts.labels.clone(),
         description: facts.annotations.description().map(str::to_owned),
         runbook_url: facts.annotations.runbook_url().map(str::to_owned),
+        source_url: facts.annotations.source_url().map(str::to_owned),
         dependents: None,
     }
 }

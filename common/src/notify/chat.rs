@@ -10,7 +10,7 @@
 
 use url::Url;
 
-use super::message::{DESCRIPTION, Fact, LABELS, Message, RUNBOOK};
+use super::message::{Fact, LABELS, Message, RUNBOOK};
 
 /// Maximum length of a link, in UTF-16 units.
 pub(super) const LINK_MAX: usize = 1000;
@@ -116,7 +116,16 @@ pub(super) fn fit_lines(text: &str, max: usize, fit: impl Fn(&str, usize) -> Str
 pub(super) fn plain_facts(message: &Message, runbook: Option<String>, room: usize) -> Vec<String> {
     // The two JSON quotes account for the escaped line break.
     let bytes = |fact: &Fact| serde_json::Value::from(fact.to_string()).to_string().len();
-    let facts = fit_facts(message, runbook, room, fit_plain, bytes);
+    let mut facts = fit_facts(message, runbook, room, fit_plain, bytes);
+    // Like the runbook, a complete source URL may become a link. Mentions in it stay broken.
+    if let Some(url) = &message.source_url {
+        let (broken, label) = (fit_plain(url, usize::MAX), message.description_label());
+        for fact in facts.iter_mut().filter(|it| it.label == label) {
+            if let Some(rest) = fact.value.strip_suffix(broken.as_str()) {
+                fact.value = format!("{rest}{}", fit(url, usize::MAX, |_, _| None));
+            }
+        }
+    }
     facts.iter().map(Fact::to_string).collect()
 }
 
@@ -147,6 +156,7 @@ pub(super) fn escaped(message: &Message, escape: fn(&str) -> String) -> Message 
     let mut message = message.clone();
     let facts = message.facts.iter_mut().map(|fact| &mut fact.value);
     let texts = facts.chain(&mut message.labels);
+    let texts = texts.chain(&mut message.source_url);
     for text in texts.chain(&mut message.description) {
         *text = escape(text);
     }
@@ -206,7 +216,7 @@ pub(super) fn fit_facts(
     let description = message.description.as_deref();
     if let Some(description) = description.filter(|text| !text.trim().is_empty()) {
         let mut shortened = DESCRIPTION_LIMITS.into_iter().map(|max| Fact {
-            label: DESCRIPTION,
+            label: message.description_label(),
             value: fit_lines(description, max, &fit),
         });
         facts.extend(shortened.find(|fact| cost(fact) <= spare - runbook_cost));

@@ -54,6 +54,8 @@ pub struct Message {
     pub description: Option<String>,
     /// The runbook URL of the monitor or heartbeat, as the user wrote it.
     pub runbook_url: Option<String>,
+    /// The source URL of an incoming alert, if the description ends with it or consists of it.
+    pub source_url: Option<String>,
     /// The dashboard page with more information.
     pub link: Option<String>,
     /// The type of the linked page, such as `incident` or `monitor`.
@@ -179,7 +181,7 @@ impl Message {
             .map(|(key, value)| format!("{key}={value}"))
             .collect();
         if let Some(monitor) = &data.monitor {
-            message.description.clone_from(&monitor.description);
+            message.set_description(monitor);
             message.runbook_url.clone_from(&monitor.runbook_url);
         }
         if data.warning.is_some() {
@@ -213,11 +215,20 @@ impl Message {
             value: self.labels.join(", "),
         });
         let description = self.description.clone().map(|value| Fact {
-            label: DESCRIPTION,
+            label: self.description_label(),
             value,
         });
         let facts = self.facts.iter().cloned();
         facts.chain(description).chain(labels).collect()
+    }
+
+    /// The name under which [`Self::description`] is shown.
+    pub(super) fn description_label(&self) -> &'static str {
+        if self.description == self.source_url {
+            "Source"
+        } else {
+            DESCRIPTION
+        }
     }
 
     /// The plain text between the title and the links to Vigilmon.
@@ -254,6 +265,7 @@ impl Message {
             labels: Vec::new(),
             description: None,
             runbook_url: None,
+            source_url: None,
             link: None,
             link_to: "incident",
             severity: None,

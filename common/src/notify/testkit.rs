@@ -317,6 +317,7 @@ pub(super) fn hostile() -> impl Strategy<Value = Message> {
             .map(|(_, path)| format!("https://wiki.example.org/{path:.1900}")),
         link_to: "incident",
         severity: None,
+        source_url: None,
         ack_link: link.clone(),
         marker,
         title,

@@ -122,6 +122,7 @@ fn subject_to_wire(subject: &Subject) -> v1::incident::Subject {
             labels: facts.labels.clone().into_iter().collect(),
             description: facts.annotations.description().map(str::to_owned),
             runbook_url: facts.annotations.runbook_url().map(str::to_owned),
+            source_url: facts.annotations.source_url().map(str::to_owned),
         }),
         Subject::System(facts) => v1::incident::Subject::System(v1::SystemFacts {
             about: facts.about.clone(),

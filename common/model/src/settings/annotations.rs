@@ -1,4 +1,4 @@
-//! The description and runbook URL of a monitor or heartbeat.
+//! The description and runbook URL of a monitor, heartbeat or incoming alert, and the source of an alert.
 //!
 //! Annotations are internal notes for whoever responds to an incident. They do not affect checks or
 //! routing, and neither agents nor status pages receive them.
@@ -15,10 +15,17 @@ pub const DESCRIPTION_MAX: usize = 1000;
 /// Longest runbook URL, in characters.
 pub const RUNBOOK_URL_MAX: usize = 2000;
 
-/// A valid description and runbook URL, both optional. It takes the space of one pointer, and clones
-/// share the text.
+/// A valid description, runbook URL and source URL, all optional. It takes the space of one pointer, and
+/// clones share the text.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Annotations(Option<Arc<AnnotationsDraft>>);
+pub struct Annotations(Option<Arc<Fields>>);
+
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+struct Fields {
+    description: Option<String>,
+    runbook_url: Option<String>,
+    source_url: Option<String>,
+}
 
 /// Annotations as a user specifies them. An empty string means that there is none.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -33,11 +40,22 @@ impl Annotations {
     /// Restores values that were validated when they were saved.
     #[must_use]
     pub fn stored(description: Option<String>, runbook_url: Option<String>) -> Self {
-        let fields = AnnotationsDraft {
+        Self::with_source(description, runbook_url, None)
+    }
+
+    /// As [`Self::stored`], for the subject of an incident, which can be an incoming alert.
+    #[must_use]
+    pub fn with_source(
+        description: Option<String>,
+        runbook_url: Option<String>,
+        source_url: Option<String>,
+    ) -> Self {
+        let fields = Fields {
             description,
             runbook_url,
+            source_url,
         };
-        Self((fields != AnnotationsDraft::default()).then(|| Arc::new(fields)))
+        Self((fields != Fields::default()).then(|| Arc::new(fields)))
     }
 
     /// The description. Its only control character is `\n`.
@@ -51,6 +69,12 @@ impl Annotations {
     #[must_use]
     pub fn runbook_url(&self) -> Option<&str> {
         self.0.as_ref()?.runbook_url.as_deref()
+    }
+
+    /// The page of an incoming alert in the system that sent it. It is as valid as a runbook URL.
+    #[must_use]
+    pub fn source_url(&self) -> Option<&str> {
+        self.0.as_ref()?.source_url.as_deref()
     }
 
     #[must_use]

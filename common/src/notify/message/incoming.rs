@@ -2,7 +2,8 @@
 
 use super::{Marker, Message, reason, span};
 use crate::incident::MonitorFacts;
-use crate::notify::body::{Data, IncidentPart, TransitionPart};
+use crate::incoming::with_source_line;
+use crate::notify::body::{Data, IncidentPart, MonitorPart, TransitionPart};
 use crate::notify::zone::Zone;
 
 impl Data {
@@ -40,6 +41,20 @@ pub(super) fn of_incoming(
     }
     message.add_fact("Started", zone.format(incident.started_at));
     message
+}
+
+impl Message {
+    /// Sets the subject's description, followed by its source URL if that fits.
+    pub(super) fn set_description(&mut self, subject: &MonitorPart) {
+        self.description.clone_from(&subject.description);
+        let own = subject.description.as_deref().unwrap_or_default();
+        if let Some(url) = &subject.source_url
+            && let Some(text) = with_source_line(own, url)
+        {
+            self.description = Some(if own.is_empty() { url.clone() } else { text });
+            self.source_url = Some(url.clone());
+        }
+    }
 }
 
 #[cfg(test)]
@@ -132,5 +147,21 @@ mod tests {
         let (listed, more) = message.facts[0].value.split_once(" and ").unwrap();
         let listed = 2 * listed.matches("(2 alerts)").count();
         assert_eq!(more, format!("{} more", 200 - listed));
+    }
+
+    #[test]
+    fn only_the_source_url_is_a_link_in_plain_text() {
+        let source = "https://prometheus.test/graph";
+        let lines = |description: Option<&str>| {
+            let mut body = Body::of_transition(&alert(1, &[TransitionKind::Opened]), "").unwrap();
+            let part = body.data.monitor.as_mut().unwrap();
+            part.description = description.map(str::to_owned);
+            part.source_url = Some(source.to_owned());
+            let message = Message::render(&body, &BTreeMap::new(), None);
+            crate::notify::chat::plain_facts(&message, None, 4_000)
+        };
+        assert!(lines(None).contains(&format!("Source: {source}")));
+        let both = format!("Description: See https:\u{200b}//a.test\nSource: {source}");
+        assert!(lines(Some("See https://a.test")).contains(&both));
     }
 }

@@ -9,7 +9,7 @@ use super::{
     Settings,
 };
 use crate::notify::chat;
-use crate::notify::message::{DESCRIPTION, LABELS, RUNBOOK};
+use crate::notify::message::{LABELS, RUNBOOK};
 
 pub static PAGERDUTY: Service = Service {
     name: "pagerduty",
@@ -99,7 +99,7 @@ fn payload(message: &Message, body: &Body) -> Value {
         let text = chat::fit_lines(text, usize::MAX, |line, max| {
             chat::fit(line, max, |_, _| None)
         });
-        (DESCRIPTION.to_owned(), json!(text))
+        (message.description_label().to_owned(), json!(text))
     });
     let facts = message
         .facts

@@ -76,6 +76,7 @@ pub(super) fn optional_fields() -> Vec<Body> {
         if let Some(monitor) = &mut data.monitor {
             monitor.description = Some("Checkout API".into());
             monitor.runbook_url = Some("https://example.org/runbook".into());
+            monitor.source_url = Some("https://example.org/graph".into());
             monitor.dependents = Some(3);
             monitor.invert = true;
         }
@@ -219,6 +220,7 @@ fn monitor() -> MonitorPart {
         labels: [].into(),
         description: None,
         runbook_url: None,
+        source_url: None,
         dependents: None,
     }
 }

@@ -306,11 +306,17 @@ fn is_incoming(incident: &v1::Incident) -> bool {
     current_reason(incident).is_some_and(|it| it.code == ReasonCode::AlertFiring.as_str())
 }
 
-/// The lines for the description, the runbook URL and the labels of an incoming alert.
+/// The lines for the description, the runbook URL, and the source and labels of an incoming alert.
 fn annotations(incident: &v1::Incident) -> Vec<String> {
     match &incident.subject {
         Some(v1::incident::Subject::Monitor(facts)) => {
             let mut lines = format::annotations(facts.description(), facts.runbook_url());
+            lines.extend(
+                facts
+                    .source_url
+                    .iter()
+                    .map(|url| format::field("Source", url)),
+            );
             // An incoming alert has no monitor that would list them.
             if is_incoming(incident) {
                 let mut labels = Vec::from_iter(
@@ -424,6 +430,7 @@ fn to_json(incident: &v1::Incident) -> Value {
             for (field, value) in [
                 ("description", &facts.description),
                 ("runbook_url", &facts.runbook_url),
+                ("source_url", &facts.source_url),
             ] {
                 if let Some(value) = value {
                     monitor[field] = json!(value);

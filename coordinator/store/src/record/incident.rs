@@ -181,7 +181,7 @@ fn subject_message(subject: &Subject) -> SubjectMessage {
             labels: facts.labels.clone().into_iter().collect(),
             description: facts.annotations.description().map(str::to_owned),
             runbook_url: facts.annotations.runbook_url().map(str::to_owned),
-            source_url: None,
+            source_url: facts.annotations.source_url().map(str::to_owned),
         }),
         Subject::System(facts) => SubjectMessage::System(pb::SystemFacts {
             project: project::field(facts.project),
@@ -202,7 +202,7 @@ fn subject(message: SubjectMessage) -> Result<Subject, Invalid> {
             target: m.target,
             invert: m.invert,
             labels: m.labels.into_iter().collect(),
-            annotations: Annotations::stored(m.description, m.runbook_url),
+            annotations: Annotations::with_source(m.description, m.runbook_url, m.source_url),
         }),
         SubjectMessage::System(m) => Subject::System(SystemFacts {
             project: project::read(&m.project)?,

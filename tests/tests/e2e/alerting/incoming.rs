@@ -366,3 +366,38 @@ fn the_dashboard_describes_held_alerts() {
     operator.post("/new/silence", &fields).expect(303);
     operator.get("/alerts/silences").shows(everything);
 }
+
+#[test]
+fn the_source_of_an_alert_is_a_link_that_survives_a_restart() {
+    let mut fixture = Fixture::with_email();
+    let url = url(&fixture.cli);
+    let short = "https://prometheus.test/graph";
+    let long = format!("https://grafana.test/d/{}", "x".repeat(1_500));
+    let (mut disk, mut lag) = (alert("Disk", "page"), alert("Lag", "page"));
+    disk["generatorURL"] = json!(short);
+    // The line for `note` would fit only without the source.
+    disk["annotations"] = json!({"summary": "Full", "note": "x".repeat(980)});
+    lag["panelURL"] = json!("javascript:alert(1)");
+    lag["dashboardURL"] = json!(long);
+    lag["generatorURL"] = json!(short);
+    assert_eq!(post(&url, [disk, lag]), 200);
+    let mail = fixture.wait_for_mail("FIRING: ", "Disk");
+    assert!(mail.text.unwrap().contains(&format!("Source: {short}")));
+    let mail = fixture.wait_for_mail("FIRING: ", "Lag");
+    assert!(!mail.text.unwrap().contains("Source:"));
+
+    fixture.restart();
+    let operator = Visitor::operator(&fixture.up);
+    for (name, source) in [("Disk", short), ("Lag", long.as_str())] {
+        let opened = fixture.wait_for("incident.opened", name);
+        let (id, monitor) = (opened.incident(), &opened.body["data"]["monitor"]);
+        assert_eq!(monitor["source_url"], source);
+        assert_eq!(monitor["description"], Value::Null);
+        let show = ["incident", "show", id];
+        assert_eq!(fixture.cli.json(&show)["monitor"]["source_url"], source);
+        assert!(fixture.cli.ok(&show).contains(source));
+        operator
+            .get(&format!("/incidents/{id}"))
+            .shows(&format!("href=\"{source}\""));
+    }
+}
