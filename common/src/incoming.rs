@@ -9,12 +9,14 @@
 //! | `state` | The rules for one alert |
 //! | `limits` | How many alerts a project may have |
 //! | `list` | Lists that merge the alerts of one rule |
+//! | `selector` | The labels by which a silence selects one alert |
 //! | `losses` | The system incidents about alerts that reach nobody |
 
 mod limits;
 mod list;
 mod losses;
 mod request;
+mod selector;
 mod state;
 
 pub use limits::Usage;
@@ -23,4 +25,5 @@ pub(crate) use list::rule;
 pub use losses::{Loss, Losses, is_unrouted};
 pub(crate) use request::with_source_line;
 pub use request::{Alert, EXAMPLE, LABEL, RULE_LABEL, Request};
+pub use selector::selector;
 pub use state::{AlertState, Effect, Now, deadline};

@@ -17,11 +17,13 @@ use vigilmon_common::incident::{
     Evidence, Incident, IncidentStatus, RegionEvidence, Resolution, Scope, Subject, Transition,
     TransitionKind,
 };
+use vigilmon_common::incoming;
 use vigilmon_common::monitor::display_target;
 use vigilmon_common::notify::matching::{self, Case, Silenced};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::time::Time;
+use vigilmon_proto::v1::SilenceMatch;
 
 use self::comparison::ComparisonTable;
 use self::failures::FailuresView;
@@ -29,7 +31,7 @@ use super::incidents::{has_quorum, span, unacknowledged_count, what};
 use super::{
     Frame, PageResult, Pages, RenderMode, error_page, heartbeats, see_other, unknown, unprocessable,
 };
-use crate::pages::alerts::silences::{is_silenced, silence_for_an_hour};
+use crate::pages::alerts::silences::{is_silenced, match_name, silence_for_an_hour};
 use crate::pages::components::dependencies::RelatedOutages;
 use crate::pages::components::format::{HtmlTime, event_label, format_duration, vote};
 use crate::pages::components::incident_context::ContextView;
@@ -148,8 +150,8 @@ struct IncidentPage {
     acknowledged_by: String,
     /// The silences that hold the incident's notifications, and when each ends.
     silences: Vec<(String, HtmlTime)>,
-    /// Whether the silences hold its notifications on every channel.
-    is_silenced: bool,
+    /// Whether a silence can select its subject, and some channel is not silenced yet.
+    can_silence: bool,
     affected: Vec<String>,
     annotations: Annotations,
     outages: RelatedOutages,
@@ -214,6 +216,18 @@ fn subject_id(incident: &Incident) -> Option<MonitorId> {
     match &incident.subject {
         Subject::Monitor(facts) if !facts.is_incoming() => Some(facts.id),
         Subject::Monitor(_) | Subject::System(_) => None,
+    }
+}
+
+/// What "Silence for 1 hour" matches.
+fn silence_match(incident: &Incident, directory: &Resources) -> Option<SilenceMatch> {
+    match &incident.subject {
+        Subject::Monitor(facts) if facts.is_incoming() => {
+            let labels = incoming::selector(facts)?.into_iter().collect();
+            Some(request!(SilenceMatch { labels }))
+        }
+        Subject::Monitor(facts) => Some(match_name(&directory.watched_name(facts.id)?)),
+        Subject::System(_) => None,
     }
 }
 
@@ -315,7 +329,8 @@ fn build_page(
         up_in_between: incident.up_duration().map(format_duration),
         resolution: incident.resolution.map_or("", resolution_label),
         silences: silences(incident, routing, now),
-        is_silenced: is_silenced(incident, routing, now),
+        can_silence: silence_match(incident, directory).is_some()
+            && !is_silenced(incident, routing, now),
         acknowledged_by: incident.acknowledged_by.clone().unwrap_or_default(),
         affected,
         outages,
@@ -541,11 +556,13 @@ pub(super) async fn act(
             done
         }
         "silence" => {
-            let name = subject_id(&incident).and_then(|id| ctx.resources().watched_name(id));
-            let Some(name) = name else {
-                return Ok(unprocessable("The incident has no monitor to silence."));
+            let matchers = silence_match(&incident, &ctx.resources());
+            let Some(matchers) = matchers else {
+                return Ok(unprocessable(
+                    "The incident has no monitor or alert rule to silence.",
+                ));
             };
-            silence_for_an_hour(&ctx, &name).await?;
+            silence_for_an_hour(&ctx, matchers).await?;
             return Ok(see_other(&format!("/incidents/{}", incident.id)));
         }
         _ => return Ok(unknown("action")),

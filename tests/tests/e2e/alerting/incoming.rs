@@ -401,3 +401,35 @@ fn the_source_of_an_alert_is_a_link_that_survives_a_restart() {
             .shows(&format!("href=\"{source}\""));
     }
 }
+
+#[test]
+fn the_page_of_an_alert_silences_only_that_alert() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, operator) = (up.cli(), Visitor::operator(&up));
+    let on = |host: &str| json!({"labels": {"alertname": "Disk", "host": host}});
+    assert_eq!(post(&url(&cli), [on("db1"), on("db2"), json!({})]), 200);
+    let path = |name: &str| {
+        let all = open_incidents(&cli);
+        let found = all.iter().find(|it| it["monitor"]["name"] == name);
+        format!("/incidents/{}", found.unwrap()["id"].as_str().unwrap())
+    };
+    let paths = ["Disk (db1)", "Disk (db2)", "Alert"].map(path);
+    let has_button = |path: &String| operator.get(path).body.contains("Silence for 1 hour");
+    assert_eq!(paths.each_ref().map(has_button), [true, true, false]);
+
+    // Without a rule, the silence would hold every alert.
+    operator
+        .post(&format!("{}/silence", paths[2]), &[])
+        .expect(422);
+    operator
+        .post(&format!("{}/silence", paths[0]), &[])
+        .expect(303);
+    assert_eq!(paths.each_ref().map(has_button), [false, true, false]);
+    operator
+        .get(&paths[0])
+        .shows("A silence holds every alert that has its labels");
+    assert_eq!(
+        cli.rows(&["silence", "list"])[0]["labels"],
+        json!({"alertname": "Disk", "host": "db1", "incoming": "true"})
+    );
+}

@@ -12,6 +12,7 @@ use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::silence::{self, Schedule};
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert;
+use vigilmon_proto::v1::SilenceMatch;
 
 use crate::pages::components::format::HtmlTime;
 
@@ -25,11 +26,16 @@ pub(crate) const DEFAULT_DURATION: &str = "1h";
 /// The most silences that the banner lists.
 const LISTED_MAX: usize = 5;
 
-/// The "Silence for 1 hour" action of a monitor or heartbeat.
-pub(crate) async fn silence_for_an_hour(ctx: &Editor, name: &Name) -> api::Result<()> {
+/// Matches one monitor or heartbeat.
+pub(crate) fn match_name(name: &Name) -> SilenceMatch {
     let monitors = vec![name.to_string()];
+    request!(SilenceMatch { monitors })
+}
+
+/// The "Silence for 1 hour" action of a monitor, heartbeat or incoming alert.
+pub(crate) async fn silence_for_an_hour(ctx: &Editor, matchers: SilenceMatch) -> api::Result<()> {
     let request = request!(CreateSilenceRequest {
-        r#match: Some(request!(SilenceMatch { monitors })),
+        r#match: Some(matchers),
         duration: Some(convert::duration(Duration::from_hours(1)))
     });
     api::silence::create(ctx, request).await?;

@@ -12,7 +12,7 @@ use vigilmon_common::heartbeat::PingToken;
 
 use super::super::heartbeats::path;
 use super::super::{PageResult, see_other, unconfirmed, unknown, unprocessable};
-use crate::pages::alerts::silences::silence_for_an_hour;
+use crate::pages::alerts::silences::{match_name, silence_for_an_hour};
 
 #[derive(Deserialize)]
 pub(crate) struct ActionForm {
@@ -35,7 +35,7 @@ pub(crate) async fn act(
             api::heartbeat::resume(&ctx, request!(ResumeHeartbeatRequest { r#ref })).await?
         }
         "silence" => {
-            silence_for_an_hour(&ctx, &heartbeat.spec.name).await?;
+            silence_for_an_hour(&ctx, match_name(&heartbeat.spec.name)).await?;
             return Ok(see_other(&path(heartbeat.id)));
         }
         "rotate" => {

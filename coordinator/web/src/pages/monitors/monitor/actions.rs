@@ -6,7 +6,7 @@ use vigilmon_api::api;
 use vigilmon_api::api::Editor;
 
 use super::path;
-use crate::pages::alerts::silences::silence_for_an_hour;
+use crate::pages::alerts::silences::{match_name, silence_for_an_hour};
 use crate::pages::components::failure::use_assertion;
 use crate::pages::forms::fields::FormValues;
 use crate::pages::{PageResult, see_other, unconfirmed, unknown};
@@ -39,7 +39,7 @@ pub(crate) async fn act(
         "resume" => {
             api::monitor::resume(&ctx, request!(ResumeMonitorRequest { r#ref })).await?;
         }
-        "silence" => silence_for_an_hour(&ctx, &monitor.spec.name).await?,
+        "silence" => silence_for_an_hour(&ctx, match_name(&monitor.spec.name)).await?,
         "use-assertion" => use_assertion(&ctx, &monitor, values.one("assertion")).await?,
         "remove" if values.one("sure") != "yes" => return Ok(unconfirmed("monitor")),
         "remove" => {
