@@ -19,6 +19,7 @@ mod facts;
 mod failures;
 mod filter;
 mod list;
+mod summary;
 mod why;
 
 #[derive(Debug, Subcommand)]
@@ -27,6 +28,7 @@ pub(crate) enum IncidentCommand {
     #[command(after_help = "Examples:\n  \
         vigilmon incident list --open\n  \
         vigilmon incident list --label team=db --status resolved --since 7d\n  \
+        vigilmon incident list --summary --label incoming=true\n  \
         vigilmon incident list --monitor api -o json")]
     List(ListArgs),
     /// Show an incident and its timeline
@@ -244,6 +246,7 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
     })
     .await?;
     match format {
+        _ if args.summary => summary::print(&all, format),
         Format::Json | Format::Yaml => output::array(format, all.iter().map(to_json)),
         Format::Table => list::print(&all),
     }

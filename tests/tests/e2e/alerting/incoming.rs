@@ -433,3 +433,31 @@ fn the_page_of_an_alert_silences_only_that_alert() {
         json!({"alertname": "Disk", "host": "db1", "incoming": "true"})
     );
 }
+
+#[test]
+fn the_summary_counts_the_incidents_of_each_rule() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, url) = (up.cli(), url(&up.cli()));
+    let on = |host: &str| json!({"labels": {"alertname": "Disk", "host": host}, "startsAt": START});
+    assert_eq!(post(&url, [on("db1"), alert("Cpu", "warning")]), 200);
+    let first = cli.rows(&["incident", "list", "--label", "host=db1"]);
+    cli.ok(&["incident", "ack", first[0]["id"].as_str().unwrap()]);
+    fire_and_resolve(&url, on("db1"));
+    fire_and_resolve(&url, on("db2"));
+
+    let rows = cli.rows(&["incident", "list", "--summary"]);
+    let columns = |row: &Value| {
+        json!([
+            row["name"],
+            row["incidents"],
+            row["acknowledged"],
+            row["median_duration_seconds"].is_number()
+        ])
+    };
+    assert_eq!(
+        rows.iter().map(columns).collect::<Value>(),
+        json!([["Disk", 2, 1, true], ["Cpu", 1, 0, false]])
+    );
+    let table = ok(&cli, "incident list --summary --open");
+    assert!(table.contains("Cpu") && !table.contains("Disk"), "{table}");
+}

@@ -347,6 +347,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     run(&["monitor", "list"]);
     run(&["monitor", "results", "site"]);
     run(&["incident", "list"]);
+    run(&["incident", "list", "--summary"]);
     run(&["uptime"]);
     run(&["policy", "simulate", "site"]);
     run(&["incident", "ack", incident, "--note", "on it"]);

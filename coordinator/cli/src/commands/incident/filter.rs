@@ -1,5 +1,7 @@
 //! The filters of `vigilmon incident list`.
 
+use std::time::Duration;
+
 use clap::Args;
 use vigilmon_common::incident::IncidentStatus;
 use vigilmon_proto::convert::timestamp;
@@ -7,9 +9,12 @@ use vigilmon_proto::v1;
 
 use crate::client::Client;
 use crate::failure::Failure;
-use crate::flags;
 use crate::moment::Moment;
 use crate::output::Format;
+use crate::{flags, format};
+
+/// The period of `--summary` without `--since`.
+const SUMMARY_PERIOD: Duration = Duration::from_hours(7 * 24);
 
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {
@@ -33,6 +38,10 @@ pub(crate) struct ListArgs {
     /// List only incidents that started before this time, in the same format as --since
     #[arg(long, value_name = "DATE", value_parser = Moment::parse)]
     until: Option<Moment>,
+    /// Count the incidents of each alert rule, monitor and heartbeat, with their median duration.
+    /// --since defaults to 7 days before --until or now
+    #[arg(long)]
+    pub(super) summary: bool,
 }
 
 impl ListArgs {
@@ -42,7 +51,10 @@ impl ListArgs {
         client: &Client,
         format: Format,
     ) -> Result<v1::ListIncidentsRequest, Failure> {
-        let time = |moment: Moment| timestamp(moment.assume_utc(format));
+        let [since, until] = [self.since, self.until].map(|it| it.map(|it| it.assume_utc(format)));
+        let default_since = self
+            .summary
+            .then(|| until.unwrap_or_else(format::now) - SUMMARY_PERIOD);
         let statuses = self.status.iter().map(|it| v1::IncidentStatus::from(*it));
         Ok(v1::ListIncidentsRequest {
             project: client.project.clone(),
@@ -50,8 +62,8 @@ impl ListArgs {
             monitor: self.monitor.clone().unwrap_or_default(),
             labels: flags::labels(&self.label)?,
             statuses: statuses.map(Into::into).collect(),
-            since: self.since.map(time),
-            until: self.until.map(time),
+            since: since.or(default_since).map(timestamp),
+            until: until.map(timestamp),
             ..Default::default()
         })
     }
