@@ -461,3 +461,36 @@ fn the_summary_counts_the_incidents_of_each_rule() {
     let table = ok(&cli, "incident list --summary --open");
     assert!(table.contains("Cpu") && !table.contains("Disk"), "{table}");
 }
+
+#[test]
+fn the_documented_routes_divide_alerts_between_two_rotations() {
+    let fixture = Fixture::start();
+    let cli = &fixture.cli;
+    for name in ["ann", "bob", "eve", "joe", "chat"] {
+        let webhook = fixture.receiver.url(name);
+        ok(
+            cli,
+            &format!("channel add {name} --webhook {webhook} --secret {SECRET}"),
+        );
+    }
+    let commands = blocks(MANUAL, "sh")
+        .into_iter()
+        .find(|it| it.contains("--rotation"));
+    for line in commands.unwrap().replace('\'', "").lines() {
+        ok(cli, line.strip_prefix("vigilmon ").unwrap());
+    }
+    let alerts = ["shop", "db"].map(|team| json!({"labels": {"alertname": team, "team": team}}));
+    assert_eq!(post(&url(cli), alerts), 200);
+    let received = |members: [&str; 2]| {
+        let all = members
+            .into_iter()
+            .flat_map(|it| fixture.receiver.messages(it));
+        let alerts = all.filter(|it| it.body["data"]["monitor"]["kind"] == "alert");
+        Vec::from_iter(alerts.map(|it| it.monitor().to_owned()))
+    };
+    let pages = || [["ann", "bob"], ["eve", "joe"]].map(received);
+    wait::until_true("both rotations are paged", WAIT_TIMEOUT, || {
+        pages().iter().all(|it| !it.is_empty())
+    });
+    assert_eq!(pages(), [["shop"], ["db"]]);
+}
