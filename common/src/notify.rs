@@ -33,6 +33,7 @@ pub mod feedback;
 pub mod gaps;
 pub mod handoff;
 pub mod hold;
+pub mod label_matchers;
 pub mod marker;
 pub mod matching;
 pub mod message;

@@ -8,6 +8,7 @@ use std::fmt;
 
 use vigilmon_model::duration;
 use vigilmon_model::id::{ObjectiveId, ProjectId};
+use vigilmon_model::matcher::label_texts;
 use vigilmon_model::name::{Name, has_labels};
 use vigilmon_model::problem::Problems;
 use vigilmon_model::text::excerpt;
@@ -230,8 +231,7 @@ pub fn check_count(count: usize) -> Problems {
 }
 
 fn selector(labels: &BTreeMap<String, String>) -> String {
-    let pairs = labels.iter().map(|(key, value)| format!("{key}={value}"));
-    Vec::from_iter(pairs).join(",")
+    label_texts(labels).join(",")
 }
 
 /// A warning if none of `watched`, the labels of each monitor and heartbeat, has all of `wanted`.

@@ -233,6 +233,8 @@ pub struct WithStoredNames<'a, N> {
     pub names: &'a N,
     /// The route's monitor matcher.
     pub stored: &'a [Name],
+    /// The labels that it requires.
+    pub labels: BTreeMap<String, String>,
 }
 
 impl<N: RouteNames> RouteNames for WithStoredNames<'_, N> {
@@ -251,6 +253,10 @@ impl<N: RouteNames> RouteNames for WithStoredNames<'_, N> {
 
     fn is_rotation(&self, channel: ChannelId) -> bool {
         self.names.is_rotation(channel)
+    }
+
+    fn stored_labels(&self) -> BTreeMap<String, String> {
+        self.labels.clone()
     }
 }
 

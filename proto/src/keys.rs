@@ -37,6 +37,7 @@ mod api_path;
 mod channel;
 pub mod check;
 mod heartbeat;
+mod matchers;
 mod monitor;
 mod objective;
 mod presentation;
@@ -50,6 +51,7 @@ pub use channel::{CHANNEL, REGION};
 pub use check::multistep::HTTP_STEP;
 pub use field::{Case, Field};
 pub use heartbeat::HEARTBEAT;
+pub use matchers::MatcherFields;
 pub use monitor::MONITOR;
 pub use objective::OBJECTIVE;
 pub use presentation::{Presentation, Summary, Syntax};
@@ -181,6 +183,8 @@ pub enum ValueType<M: 'static> {
     Joined(Field<M, String>),
     /// A map of strings, or one or more `key=value` strings.
     Labels(Field<M, HashMap<String, String>>),
+    /// Like `Labels`, but strings may use every operator.
+    Matchers(MatcherFields<M>),
     /// A map of strings, or one or more `Name: value` strings. `keep` retains a stored secret.
     RequestHeaders(Field<M, Vec<v1::Header>>),
     /// Response headers. Like `RequestHeaders`, but without secrets.
@@ -332,6 +336,7 @@ impl<M: 'static> ValueType<M> {
         matches!(
             self,
             Self::Labels(_)
+                | Self::Matchers(_)
                 | Self::RequestHeaders(_)
                 | Self::AnswerHeaders(_)
                 | Self::Pairs(_)

@@ -44,6 +44,7 @@ const CORE_MAY_USE: &[&str] = &[
     "minijinja",
     "percent-encoding",
     "regex",
+    "regex-syntax",
     "rustls-pki-types",
     "serde",
     "serde_json",

@@ -197,7 +197,7 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
         id: RouteId::from_bytes([1; 16]),
         name: Name::parse("all").unwrap(),
         severity: Vec::new(),
-        labels: BTreeMap::new(),
+        labels: Default::default(),
         monitors: Vec::new(),
         events: Vec::new(),
         scopes: vec![Scope::Global, Scope::Regional],

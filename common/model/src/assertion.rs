@@ -5,11 +5,13 @@
 
 mod evaluate;
 mod json;
+mod label_pattern;
 mod path_guard;
 mod pattern;
 pub mod white_space;
 
 pub use evaluate::{CheckedResponse, Needed, Verdict, judge, judge_latency, needed};
 pub use json::{JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
+pub use label_pattern::{LabelPattern, LabelValue};
 pub use path_guard::Refused;
 pub use pattern::{InvalidPattern, PATTERN_MAX, Pattern};

@@ -23,6 +23,6 @@ pub use network::{
     address, address_checks, certificate, join_token, network_path, proxy, public_url, rdap,
     server_names,
 };
-pub use primitives::{duration, id, identity, interner, name, problem, rate_limit, time};
+pub use primitives::{duration, id, identity, interner, matcher, name, problem, rate_limit, time};
 pub use results::{outcome, result, trace, vote};
 pub use settings::{annotations, dependency, quorum};

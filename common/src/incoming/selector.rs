@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use vigilmon_model::matcher::Matcher;
 use vigilmon_model::monitor::draft::LABELS_MAX;
 use vigilmon_model::monitor::draft::common::check_label_selector;
 use vigilmon_model::problem::Problems;
@@ -23,9 +24,13 @@ pub fn selector(facts: &MonitorFacts) -> Option<BTreeMap<String, String>> {
     Some(labels.into_iter().take(LABELS_MAX).collect())
 }
 
-fn is_accepted(label: &(String, String)) -> bool {
+fn is_accepted((key, value): &(String, String)) -> bool {
     let mut problems = Problems::none();
-    check_label_selector(&BTreeMap::from([label.clone()]), &mut problems);
+    check_label_selector(
+        &[Matcher::equal(key, value)],
+        &BTreeMap::new(),
+        &mut problems,
+    );
     problems.or(()).is_ok()
 }
 

@@ -16,6 +16,7 @@ use crate::incident::{Incident, Scope, Subject};
 use crate::notify::SERVICES;
 use crate::notify::body::Body;
 use crate::notify::delivery::RateLimit;
+use crate::notify::label_matchers::LabelMatchers;
 use crate::notify::resend::is_undelivered;
 use crate::notify::service::Service;
 use crate::notify::service::twilio_call::TWILIO_CALL;
@@ -380,8 +381,7 @@ pub struct Route {
     pub id: RouteId,
     pub name: Name,
     pub severity: Vec<Severity>,
-    /// Labels that a monitor must have.
-    pub labels: BTreeMap<String, String>,
+    pub labels: LabelMatchers,
     pub monitors: Vec<Name>,
     /// A subset of [`event::ALL`]. Empty means all except `system`.
     pub events: Vec<String>,

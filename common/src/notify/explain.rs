@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use vigilmon_model::id::{ChannelId, RouteId};
+use vigilmon_model::matcher::Matcher;
 use vigilmon_model::monitor::{Kind, Monitor, MonitorSpec, Severity};
 
 use crate::heartbeat::Heartbeat;
@@ -313,16 +314,16 @@ fn describe_mismatch(route: &Route, case: &Case<'_>, mismatch: Mismatch<'_>) -> 
             ("severity", text)
         }
         Mismatch::Monitor => ("monitor", format!("matches only {}", list(&route.monitors))),
-        Mismatch::Label(key, value) => {
+        Mismatch::Label(required) => {
+            let key = &required.key;
             let has = match case.about {
-                About::Monitor { labels, .. } => labels.get(key),
-                About::System => None,
+                About::Monitor { labels, .. } => match labels.get(key) {
+                    Some(value) => format!("the monitor has {}", Matcher::equal(key, value)),
+                    None => format!("the monitor has no {key} label"),
+                },
+                About::System => "system incidents have no labels".to_owned(),
             };
-            let has = has.map_or_else(
-                || format!("the monitor has no {key} label"),
-                |has| format!("the monitor has {key}={has}"),
-            );
-            ("label", format!("requires {key}={value}, but {has}"))
+            ("label", format!("requires {required}, but {has}"))
         }
     };
     Because { matcher, text }

@@ -242,7 +242,7 @@ mod tests {
     use super::*;
     use crate::notify::service::pagerduty::PAGERDUTY;
     use crate::notify::testkit::{
-        add_rotation, channel_id, http_monitor, route, routing, service_channel, then,
+        add_rotation, channel_id, http_monitor, matchers, route, routing, service_channel, then,
         webhook_channel,
     };
 
@@ -340,7 +340,7 @@ mod tests {
             ..route(1, to)
         };
         let by_label = || Route {
-            labels: [("team".to_owned(), "web".to_owned())].into(),
+            labels: matchers("team=web"),
             ..route(1, &[1])
         };
         let system = |base: Route| Route {

@@ -6,7 +6,7 @@
 //! # Rules
 //! - An empty matcher matches everything. However, an empty scope list matches only global
 //!   incidents, and an empty event list excludes system incidents. Warnings count as global.
-//! - System incidents use the routes that list `system`. If none matches, the
+//! - System incidents use the routes that list `system` and have no label matcher. If none matches, the
 //!   [default channels](Routing::default_channels) are notified.
 //! - A monitor's `notify` adds channels for global events. If it is empty and the project has no
 //!   routes, the default channels receive them.
@@ -17,8 +17,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use vigilmon_model::id::ChannelId;
+use vigilmon_model::matcher::Matcher;
 use vigilmon_model::monitor::Severity;
-use vigilmon_model::name::{Name, is_same};
+use vigilmon_model::name::{Name, has_labels};
 use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, NotifiedChannel, Scope, Subject};
@@ -105,8 +106,7 @@ pub enum Mismatch<'a> {
     Scope,
     Severity,
     Monitor,
-    /// The key and value of a required label.
-    Label(&'a str, &'a str),
+    Label(&'a Matcher),
 }
 
 /// The rule that selects a channel.
@@ -163,41 +163,32 @@ pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> Vec<Mismatch<'a>> {
     if !scope_fits {
         found.push(Mismatch::Scope);
     }
-    found.extend(shared_mismatches(
-        &route.severity,
-        &route.monitors,
-        &route.labels,
-        case,
-    ));
+    found.extend(shared_mismatches(&route.severity, &route.monitors, case));
+    match case.about {
+        About::Monitor { labels, .. } => {
+            found.extend(route.labels.failed(labels).map(Mismatch::Label))
+        }
+        About::System => found.extend(route.labels.iter().map(Mismatch::Label)),
+    }
     found
 }
 
 /// Evaluates the matchers that routes and silences share.
-fn shared_mismatches<'a>(
+pub(super) fn shared_mismatches<'a>(
     severity: &[Severity],
     monitors: &[Name],
-    labels: &'a BTreeMap<String, String>,
     case: &Case<'_>,
-) -> Vec<Mismatch<'a>> {
-    let mut found = Vec::new();
-    if !severity.is_empty() && !severity.contains(&case.severity) {
-        found.push(Mismatch::Severity);
-    }
+) -> impl Iterator<Item = Mismatch<'a>> + use<'a> {
+    let severity_fits = severity.is_empty() || severity.contains(&case.severity);
     let monitor_fits = monitors.is_empty()
         || match case.about {
             About::Monitor { name, .. } => monitors.iter().any(|m| m.as_str() == name),
             About::System => false,
         };
-    if !monitor_fits {
-        found.push(Mismatch::Monitor);
-    }
-    let has = |key: &str, value: &str| match case.about {
-        About::Monitor { labels, .. } => labels.get(key).is_some_and(|v| is_same(v, value)),
-        About::System => false,
-    };
-    let missing = labels.iter().filter(|(key, value)| !has(key, value));
-    found.extend(missing.map(|(key, value)| Mismatch::Label(key, value)));
-    found
+    let severity = (!severity_fits).then_some(Mismatch::Severity);
+    severity
+        .into_iter()
+        .chain((!monitor_fits).then_some(Mismatch::Monitor))
 }
 
 /// An active silence.
@@ -277,8 +268,10 @@ impl Routing {
 }
 
 fn silence_matches(silence: &Silence, case: &Case<'_>) -> bool {
-    matches!(case.about, About::Monitor { .. })
-        && shared_mismatches(&silence.severity, &silence.monitors, &silence.labels, case).is_empty()
+    matches!(case.about, About::Monitor { labels, .. } if has_labels(labels, &silence.labels))
+        && shared_mismatches(&silence.severity, &silence.monitors, case)
+            .next()
+            .is_none()
 }
 
 /// The shortest reminder delay among the matching routes that notify or escalate to a channel.

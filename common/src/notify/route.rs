@@ -6,12 +6,12 @@ use std::time::Duration;
 use vigilmon_model::duration;
 use vigilmon_model::id::{ChannelId, ProjectId, RouteId};
 use vigilmon_model::monitor::Severity;
-use vigilmon_model::monitor::draft::common::check_label_selector;
-use vigilmon_model::name::{Name, composed_values};
+use vigilmon_model::name::Name;
 use vigilmon_model::problem::{InvalidWord, Problems};
 use vigilmon_model::time::Time;
 
 use super::channel::{Route, Step, event};
+use super::label_matchers::LabelMatchers;
 use super::{reminders, steps};
 use crate::incident::Scope;
 
@@ -23,6 +23,8 @@ pub struct RouteDraft {
     pub severity: Vec<String>,
     /// Labels that a monitor must have.
     pub labels: BTreeMap<String, String>,
+    /// Further label matchers, as text.
+    pub matchers: Vec<String>,
     /// Monitor names. Empty means all.
     pub monitors: Vec<String>,
     /// Empty means all except `system`.
@@ -57,6 +59,11 @@ pub trait RouteNames {
     fn is_rotation(&self, _channel: ChannelId) -> bool {
         false
     }
+
+    /// The labels of the route or silence that is being replaced.
+    fn stored_labels(&self) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
 }
 
 impl RouteDraft {
@@ -72,7 +79,8 @@ impl RouteDraft {
             );
         }
         let severity = parse_each::<Severity>("severity", &self.severity, &mut problems);
-        check_label_selector(&self.labels, &mut problems);
+        let stored = names.stored_labels();
+        let labels = LabelMatchers::check(&self.labels, &self.matchers, &stored, &mut problems);
         let remind = self.remind.filter(|after| !after.is_zero());
         if let Some(after) = remind
             && !(steps::AFTER_MIN..=reminders::APART_MAX).contains(&after)
@@ -113,7 +121,7 @@ impl RouteDraft {
             id: RouteId::from_bytes([0; 16]),
             name,
             severity,
-            labels: composed_values(self.labels.clone()),
+            labels,
             monitors,
             events: self.events.clone(),
             scopes,

@@ -16,6 +16,7 @@ use crate::incident::{
     Subject, SystemFacts, TransitionKind, VoteState,
 };
 use crate::notify::channel::{Channel, ChannelKind, Route, Sealed, Step};
+use crate::notify::label_matchers::LabelMatchers;
 use crate::notify::message::{Fact, Marker, Message};
 use crate::notify::routing::Routing;
 use crate::notify::service::Service;
@@ -68,12 +69,16 @@ pub(super) fn http_monitor(url: &str) -> Monitor {
     Monitor::new(MonitorId::from_bytes([1; 16]), spec, START)
 }
 
+pub(super) fn matchers(text: &str) -> LabelMatchers {
+    LabelMatchers::stored(&BTreeMap::new(), &[text.to_owned()]).unwrap()
+}
+
 pub(super) fn route(n: u8, to: &[u8]) -> Route {
     Route {
         id: RouteId::from_bytes([n; 16]),
         name: Name::parse(&format!("route-{n}")).unwrap(),
         severity: Vec::new(),
-        labels: BTreeMap::new(),
+        labels: LabelMatchers::default(),
         monitors: Vec::new(),
         events: Vec::new(),
         scopes: Vec::new(),

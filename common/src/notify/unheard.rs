@@ -244,7 +244,7 @@ mod tests {
     use super::*;
     use crate::incident::Scope;
     use crate::notify::channel::Route;
-    use crate::notify::testkit::{channel_id, route, routing, then};
+    use crate::notify::testkit::{channel_id, matchers, route, routing, then};
 
     /// The fields of a monitor that affect routing.
     struct TestMonitor {
@@ -293,7 +293,7 @@ mod tests {
     }
 
     fn of_team(mut route: Route, team: &str) -> Route {
-        route.labels.insert("team".to_owned(), team.to_owned());
+        route.labels = matchers(&format!("team={team}"));
         route
     }
 
@@ -467,6 +467,33 @@ mod tests {
         let resumed = one(1, "web");
         let reported = silenced(([m.watched()], &routing), ([resumed.watched()], &routing));
         assert_eq!(names(&reported), ["m-1"]);
+    }
+
+    #[test]
+    fn the_cache_distinguishes_monitors_by_every_operator() {
+        let mut all = [
+            one(0, "db"),
+            one(1, "shop"),
+            one(2, "shops"),
+            one(3, ""),
+            one(4, ""),
+        ];
+        all[4].labels.clear();
+        for (text, expected) in [
+            ("team!=shop", [true, false, true, true, true]),
+            ("team=~shop.*", [false, true, true, false, false]),
+            ("team!~.+", [false, false, false, true, true]),
+            ("team=", [false, false, false, true, false]),
+        ] {
+            let mut selective = route(1, &[1]);
+            selective.labels = matchers(text);
+            let routing = routing(&[1], vec![selective]);
+            let mut cache = RoutingCache::of(&routing);
+            let routed = all
+                .each_ref()
+                .map(|it| is_routed(&it.watched(), &mut cache));
+            assert_eq!(routed, expected, "{text}");
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use vigilmon_model::matcher::label_texts;
 use vigilmon_model::name::has_labels;
 use vigilmon_model::time::Time;
 
@@ -165,8 +166,8 @@ pub fn dashboard_link(
     let mut query = url::form_urlencoded::Serializer::new(String::new());
     query.append_pair("month", &period.start.strftime("%Y-%m").to_string());
     query.append_pair("tz", zone.name().unwrap_or("UTC"));
-    for (key, value) in labels {
-        query.append_pair("label", &format!("{key}={value}"));
+    for label in label_texts(labels) {
+        query.append_pair("label", &label);
     }
     let base = public_url.trim_end_matches('/');
     format!("{base}/reports/uptime?{}", query.finish())

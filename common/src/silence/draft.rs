@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use jiff::civil::{self, Date, DateTime};
 use jiff::tz::TimeZone;
 use vigilmon_model::id::{ProjectId, SilenceId};
+use vigilmon_model::matcher::Matcher;
 use vigilmon_model::monitor::draft::common::check_label_selector;
 use vigilmon_model::name::{Name, composed_values};
 use vigilmon_model::phrase::ENDS_BEFORE_START;
@@ -116,7 +117,9 @@ impl SilenceDraft {
             );
         }
         let announcement = self.announcement(&mut problems);
-        check_label_selector(&self.labels, &mut problems);
+        let labels = self.labels.iter();
+        let matchers = Vec::from_iter(labels.map(|(key, value)| Matcher::equal(key, value)));
+        check_label_selector(&matchers, &names.stored_labels(), &mut problems);
         let monitors = route::monitors(&self.monitors, names, &mut problems);
         let severity = route::parse_each("severity", &self.severity, &mut problems);
         let channels = route::channels("channel", &self.channels, names, &mut problems);

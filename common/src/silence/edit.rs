@@ -85,6 +85,7 @@ impl SilenceEdit {
         let names = WithStoredNames {
             names,
             stored: &stored.monitors,
+            labels: stored.labels.clone(),
         };
         let edited = draft.with_schedule(schedule, &names, stored.id, "", now)?;
         Ok(Silence {

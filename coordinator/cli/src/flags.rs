@@ -34,7 +34,6 @@ mod empty;
 mod entries;
 mod errors;
 mod help;
-mod joined_labels;
 mod policy;
 mod removed;
 mod steps;
@@ -42,7 +41,6 @@ mod steps;
 pub(crate) use edit::Edited;
 pub(crate) use empty::non_empty;
 pub(crate) use errors::FlagErrors;
-pub(crate) use joined_labels::joined_label_warnings;
 pub(crate) use policy::PolicyFlags;
 
 /// The maximum size of a body, in bytes.
@@ -266,6 +264,7 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
         | ValueType::Events(_) => arg.value_delimiter(',').action(ArgAction::Append),
         ValueType::Texts(_)
         | ValueType::Labels(_)
+        | ValueType::Matchers(_)
         | ValueType::RequestHeaders(_)
         | ValueType::AnswerHeaders(_)
         | ValueType::Pairs(_)
@@ -429,7 +428,18 @@ impl<M: FromFlags> Flags<M> {
             ValueType::Texts(field) | ValueType::Names(field) | ValueType::Events(field) => {
                 parsed.set(field, Ok(list()));
             }
-            ValueType::Labels(field) => parsed.set(field, label_map(name, &all())),
+            ValueType::Labels(field) => {
+                parsed.set(field, label_map(name, &all(), |text| key.map_entries(text)));
+            }
+            ValueType::Matchers(fields) => {
+                let read =
+                    |text: &str| value::matchers(text).map_err(invalid_flag(name, exit::USAGE));
+                let lists: Option<Vec<_>> = parsed.errors.record(parse_all(&all(), read));
+                fields.set(&mut parsed.message, lists.unwrap_or_default().concat());
+                parsed
+                    .mask
+                    .extend(fields.paths().map(|path| format!("{}{path}", M::WITHIN)));
+            }
             ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
                 parsed.set(field, parse_all(&all(), |text| header(name, text)));
             }
@@ -511,16 +521,20 @@ pub(crate) fn labels(values: &[String]) -> Result<HashMap<String, String>, Failu
     if values.iter().any(String::is_empty) {
         return Err(empty::error("--label"));
     }
-    label_map("--label", values)
+    label_map("--label", values, value::labels)
 }
 
 /// Like [`labels`] for any flag, but skips empty strings.
-fn label_map(flag: &str, values: &[String]) -> Result<HashMap<String, String>, Failure> {
-    let pairs: Vec<(String, String)> = parse_all(values, |text| {
-        value::label(text).map_err(invalid_flag(flag, exit::USAGE))
+fn label_map(
+    flag: &str,
+    values: &[String],
+    parse: impl Fn(&str) -> Result<Vec<(String, String)>, Unreadable>,
+) -> Result<HashMap<String, String>, Failure> {
+    let lists: Vec<_> = parse_all(values, |text| {
+        parse(text).map_err(invalid_flag(flag, exit::USAGE))
     })?;
     let mut labels = HashMap::new();
-    for (key, value) in pairs {
+    for (key, value) in lists.concat() {
         let previous = labels.insert(key.clone(), value.clone());
         if let Some(previous) = previous.filter(|previous| *previous != value) {
             crate::output::note(&format!(

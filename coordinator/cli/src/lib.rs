@@ -157,12 +157,8 @@ fn print_help_or_error(mut error: clap::Error) -> u8 {
 /// Parses the arguments, runs the command and returns its exit code.
 #[must_use]
 pub fn main() -> ExitCode {
-    let parsed = matches().and_then(|matches| {
-        let arguments = Arguments::from_arg_matches(&matches)?;
-        Ok((arguments, flags::joined_label_warnings(&matches)))
-    });
-    let (arguments, warnings) = match parsed {
-        Ok(parsed) => parsed,
+    let arguments = match matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
+        Ok(arguments) => arguments,
         Err(error) => return ExitCode::from(print_help_or_error(usage_error(error))),
     };
     if arguments.no_color {
@@ -170,9 +166,6 @@ pub fn main() -> ExitCode {
     }
     if let Some(project) = &arguments.context.project {
         output::select_project(project);
-    }
-    for line in &warnings {
-        output::note(line);
     }
     let result = commands::run(&arguments.command, &arguments.context, arguments.output);
     telemetry::flush();

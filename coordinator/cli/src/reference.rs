@@ -225,6 +225,7 @@ fn type_name<M>(value: &ValueType<M>) -> &'static str {
         | ValueType::Regions(_)
         | ValueType::Joined(_) => "list of strings",
         ValueType::Labels(_)
+        | ValueType::Matchers(_)
         | ValueType::RequestHeaders(_)
         | ValueType::AnswerHeaders(_)
         | ValueType::Pairs(_) => "map of strings",

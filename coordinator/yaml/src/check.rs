@@ -3,6 +3,7 @@
 
 use std::rc::Rc;
 
+use vigilmon_common::matcher::{Matcher, parse_labels};
 use vigilmon_common::monitor::multistep::step_label;
 use vigilmon_common::notify::channel::event;
 use vigilmon_common::rotation::{SHIFT_PATH, parse_shift};
@@ -249,19 +250,18 @@ impl<'a> Validator<'a> {
             (_, Value::Null) if key.required => Some("is empty; specify a value".to_owned()),
             (_, Value::Null) => Some("is empty; specify a value or remove the key".to_owned()),
             (value, Value::List(items)) if value.is_pairs() || value.is_list() => {
-                let wrong = if value.is_pairs() {
-                    pair_error
-                } else {
-                    scalar_error
-                };
                 for item in items {
-                    if let Some(wrong) = wrong(item, value) {
+                    let wrong = match value.is_pairs() {
+                        true => pair_error(item, key),
+                        false => scalar_error(item, value),
+                    };
+                    if let Some(wrong) = wrong {
                         self.report(item.location, path, wrong);
                     }
                 }
                 return;
             }
-            (value, _) if value.is_pairs() => pair_error(node, value),
+            (value, _) if value.is_pairs() => pair_error(node, key),
             (value, _) => scalar_error(node, value),
         };
         if let Some(wrong) = wrong {
@@ -325,7 +325,8 @@ fn scalar_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
 
 /// Returns the error in a key-value pair, which must be a map of strings or a string with a
 /// separator.
-fn pair_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
+fn pair_error<M>(node: &Node, key: &Key<M>) -> Option<String> {
+    let value = &key.value;
     let (separator, example) = match value {
         ValueType::Labels(_) | ValueType::Pairs(_) | ValueType::Secrets(_) => {
             ('=', "key: value or key=value")
@@ -345,6 +346,14 @@ fn pair_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
                 expected("a string", &entry.value)
             )),
         }),
+        Value::Scalar { text, .. } if matches!(value, ValueType::Matchers(_)) => {
+            Matcher::parse_list(text)
+                .err()
+                .map(|error| error.to_string())
+        }
+        Value::Scalar { text, .. } if key.has_label_text() => {
+            parse_labels(text).err().map(|error| error.to_string())
+        }
         Value::Scalar { text, .. } if !text.contains(separator) => {
             // Do not quote the value, which may be a secret.
             Some(format!("the value has no `{separator}`; use {example}"))

@@ -12,8 +12,8 @@ use vigilmon_common::duration;
 use vigilmon_common::name::Region;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{
-    CHANNEL, HEARTBEAT, HTTP_STEP, Key, LISTS, MAINTENANCE, MONITOR, OBJECTIVE, REGION, ROUTE,
-    SILENCE, STATUS_PAGE, STEP, Table, ValueType,
+    CHANNEL, HEARTBEAT, HTTP_STEP, Key, LISTS, MAINTENANCE, MONITOR, MatcherFields, OBJECTIVE,
+    REGION, ROUTE, SILENCE, STATUS_PAGE, STEP, Table, ValueType,
 };
 use vigilmon_proto::{convert, v1};
 
@@ -223,7 +223,10 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
         ValueType::Texts(field) | ValueType::Regions(field) | ValueType::Events(field) => {
             list((field.get)(message)?)
         }
-        ValueType::Labels(field) => {
+        ValueType::Matchers(fields) if !fields.has_only_equalities(message) => {
+            list(fields.texts(message))
+        }
+        ValueType::Labels(field) | ValueType::Matchers(MatcherFields { labels: field, .. }) => {
             let labels = (field.get)(message)?.iter();
             let mut labels: Vec<_> = labels
                 .map(|(key, value)| (key.clone(), text_of(value)))

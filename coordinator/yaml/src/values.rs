@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use vigilmon_common::matcher::{Matcher, Operator};
 use vigilmon_common::{duration, scalar, text};
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{Field, HTTP_STEP, Key, STEP, Syntax, Table, ValueType};
@@ -98,8 +99,13 @@ pub fn read_value<M>(node: &Rc<Node>, key: &Key<M>, message: &mut M) {
         }
         ValueType::Joined(field) => set(field, message, Some(texts(node).join(","))),
         ValueType::Labels(field) => {
-            set(field, message, Some(pairs(node, '=').into_iter().collect()));
+            set(
+                field,
+                message,
+                Some(key_pairs(node, key).into_iter().collect()),
+            );
         }
+        ValueType::Matchers(fields) => fields.set(message, matchers(node)),
         ValueType::RequestHeaders(field) => set(field, message, Some(headers(node, true))),
         ValueType::AnswerHeaders(field) => set(field, message, Some(headers(node, false))),
         ValueType::Steps(field) => {
@@ -210,8 +216,35 @@ fn headers(node: &Node, have_secrets: bool) -> Vec<v1::Header> {
     pairs(node, ':').into_iter().map(header).collect()
 }
 
+/// The pairs of a key whose value is a map, label text or a list of headers.
+pub fn key_pairs<M>(node: &Node, key: &Key<M>) -> Vec<(String, String)> {
+    match key.value {
+        ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => pairs(node, ':'),
+        _ if key.has_label_text() => {
+            let matchers = matchers(node).into_iter();
+            let equalities = matchers.filter(|it| it.operator == Operator::Equal);
+            equalities.map(|it| (it.key, it.value)).collect()
+        }
+        _ => pairs(node, '='),
+    }
+}
+
+/// Accepts a map, whose entries are literal, label text, or a list of either.
+fn matchers(node: &Node) -> Vec<Matcher> {
+    match &node.value {
+        Value::Scalar { text, .. } => Matcher::parse_list(text).unwrap_or_default(),
+        Value::List(items) => items.iter().flat_map(|item| matchers(item)).collect(),
+        Value::Map(_) | Value::Null => {
+            let entries = pairs(node, '=').into_iter();
+            entries
+                .map(|(key, value)| Matcher::equal(key, value))
+                .collect()
+        }
+    }
+}
+
 /// Accepts a map, a string with `separator`, or a list of either.
-pub fn pairs(node: &Node, separator: char) -> Vec<(String, String)> {
+fn pairs(node: &Node, separator: char) -> Vec<(String, String)> {
     let split = |text: &str| {
         let (key, value) = text.split_once(separator)?;
         Some((key.trim().to_owned(), value.trim().to_owned()))

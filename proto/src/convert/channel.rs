@@ -248,7 +248,8 @@ pub fn route_to_wire(
             .iter()
             .map(|one| v1::Severity::from(*one).into())
             .collect(),
-        labels: route.labels.clone().into_iter().collect(),
+        labels: route.labels.equalities().into_iter().collect(),
+        matchers: route.labels.others(),
         monitors: route.monitors.iter().map(ToString::to_string).collect(),
         events: route.events.clone(),
         scopes: route

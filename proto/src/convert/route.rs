@@ -112,6 +112,7 @@ pub fn updated(
         "name",
         "severities",
         "labels",
+        "matchers",
         "monitors",
         "events",
         "scopes",
@@ -119,12 +120,27 @@ pub fn updated(
         "then",
         "remind",
     ];
-    super::mask::merge_flat(
+    let mut merged = super::mask::merge_flat(
         ("vigilmon.v1.Route", FIELDS),
         stored,
         (&update.name, update),
         mask,
-    )
+    )?;
+    // Older clients never set the field.
+    if mask.is_empty() && update.matchers.is_empty() {
+        merged.matchers.clone_from(&stored.matchers);
+    }
+    Ok(merged)
+}
+
+impl v1::Route {
+    /// Replaces empty `matchers` with an empty string, which clears the stored ones. For callers that
+    /// specify the complete route.
+    pub fn make_matchers_explicit(&mut self) {
+        if self.matchers.is_empty() {
+            self.matchers.push(String::new());
+        }
+    }
 }
 
 /// Converts a route to a draft, and adds conversion errors to `problems`.
@@ -149,6 +165,7 @@ pub fn draft_from_wire(wire: v1::Route, problems: &mut Problems) -> RouteDraft {
         name: wire.name,
         severity,
         labels: wire.labels.into_iter().collect(),
+        matchers: wire.matchers,
         monitors: wire.monitors,
         events: wire.events,
         scopes,
@@ -188,4 +205,26 @@ fn steps(wire: Vec<v1::RouteStep>, problems: &mut Problems) -> Vec<StepDraft> {
         }
     };
     wire.into_iter().map(&mut step).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn empty_matchers_keep_the_stored_ones_unless_the_mask_lists_them() {
+        let stored = v1::Route {
+            matchers: vec!["team!=shop".to_owned()],
+            ..v1::Route::default()
+        };
+        let mut update = v1::Route::default();
+        let matchers = |update: &v1::Route, mask: &[String]| {
+            updated(&stored, update, mask).unwrap().matchers.concat()
+        };
+        assert_eq!(matchers(&update, &[]), "team!=shop");
+        assert_eq!(matchers(&update, &["labels".to_owned()]), "team!=shop");
+        assert_eq!(matchers(&update, &["matchers".to_owned()]), "");
+        update.make_matchers_explicit();
+        assert_eq!(matchers(&update, &[]), "");
+    }
 }

@@ -44,6 +44,7 @@ impl<M: 'static> Table<M> {
             ValueType::Count(field) => field.path,
             ValueType::Truth(field) => field.path,
             ValueType::Labels(field) => field.path,
+            ValueType::Matchers(fields) => fields.labels.path,
             ValueType::Steps(field) => field.path,
             ValueType::Pairs(field) | ValueType::Secrets(field) => field.path,
             ValueType::HttpSteps(field) => match rest.split_once('.') {

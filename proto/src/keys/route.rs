@@ -2,8 +2,8 @@
 
 use crate::v1;
 
-use super::ValueType::{Duration, Events, Labels, Map, Names, Steps, Words as AnyOf};
-use super::{SEVERITIES, Table, Words, key, name};
+use super::ValueType::{Duration, Events, Map, Matchers, Names, Steps, Words as AnyOf};
+use super::{MatcherFields, SEVERITIES, Table, Words, key, name};
 
 macro_rules! route {
     ($name:ident) => {
@@ -40,8 +40,10 @@ pub static MATCH: Table<v1::Route> = Table {
         key("severity", AnyOf(&SEVERITIES, route!(severities)), "Severities to match: critical, warning, info")
             .default_text("all")
             .flag("--severity <SEVERITY>"),
-        key("labels", Labels(route!(labels)), "Labels that the monitor, heartbeat or incoming alert must have").also("label")
-            .flag_with_help("--label <K=V>", "Label that the monitor, heartbeat or incoming alert must have, as key=value"),
+        key("labels", Matchers(MatcherFields { labels: route!(labels), others: route!(matchers) }),
+            "Labels that the monitor, heartbeat or incoming alert must have; strings also accept !=, =~ and !~")
+            .also("label")
+            .flag_with_help("--label <MATCHER>", "Label to match, as key=value, key!=value, key=~regex or key!~regex"),
         key("monitor", Names(route!(monitors)), "Monitors and heartbeats to match, by name").also("monitors")
             .default_text("all")
             .flag("--monitor <MONITOR>"),

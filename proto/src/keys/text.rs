@@ -4,6 +4,7 @@
 
 use std::collections::HashMap;
 
+use vigilmon_common::matcher::{InvalidMatcher, Matcher, label_texts, parse_labels};
 use vigilmon_common::text::excerpt;
 use vigilmon_common::{duration, rotation, scalar, text};
 
@@ -19,12 +20,18 @@ pub(super) const NO_DEFAULT: &str = "none";
 pub struct Unreadable {
     pub message: String,
     /// How to fix the value. Empty if the message is sufficient.
-    pub remedy: &'static str,
+    pub remedy: String,
 }
 
 impl Unreadable {
-    fn new(message: impl Into<String>, remedy: &'static str) -> Self {
-        let message = message.into();
+    fn new(message: impl Into<String>, remedy: &str) -> Self {
+        let (message, remedy) = (message.into(), remedy.to_owned());
+        Self { message, remedy }
+    }
+}
+
+impl From<InvalidMatcher> for Unreadable {
+    fn from(InvalidMatcher { message, remedy }: InvalidMatcher) -> Self {
         Self { message, remedy }
     }
 }
@@ -40,18 +47,20 @@ pub fn word(words: &Words, text: &str) -> Result<i32, Unreadable> {
     })
 }
 
-/// Parses a label of the form `key=value`.
+/// Parses label text that may contain only equalities.
 ///
 /// # Errors
-/// The `=` is missing.
-pub fn label(text: &str) -> Result<(String, String), Unreadable> {
-    match text.split_once('=') {
-        Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
-        None => Err(Unreadable::new(
-            format!("`{text}` has no `=`"),
-            "use key=value",
-        )),
-    }
+/// The text is malformed, or has another operator.
+pub fn labels(text: &str) -> Result<Vec<(String, String)>, Unreadable> {
+    Ok(parse_labels(text)?)
+}
+
+/// Parses label text with any operators.
+///
+/// # Errors
+/// The text is malformed.
+pub fn matchers(text: &str) -> Result<Vec<Matcher>, Unreadable> {
+    Ok(Matcher::parse_list(text)?)
 }
 
 /// Parses `name=value`. The error does not quote the text, which may be a secret.
@@ -121,6 +130,25 @@ pub fn step(text: &str) -> Result<v1::RouteStep, Unreadable> {
 }
 
 impl<M: 'static> Key<M> {
+    /// Whether its strings are label text. Other maps, such as the parameters of a script, are literal.
+    #[must_use]
+    pub fn has_label_text(&self) -> bool {
+        self.name == "labels"
+    }
+
+    /// Parses one string of a [`ValueType::Labels`] into keys and values.
+    ///
+    /// # Errors
+    /// The text is malformed.
+    pub fn map_entries(&self, text: &str) -> Result<Vec<(String, String)>, Unreadable> {
+        if self.has_label_text() {
+            return labels(text);
+        }
+        let missing = || Unreadable::new(format!("`{text}` has no `=`"), "use key=value");
+        let (key, value) = text.split_once('=').ok_or_else(missing)?;
+        Ok(vec![(key.to_owned(), value.to_owned())])
+    }
+
     /// Whether exports and forms omit this value of a boolean key.
     #[must_use]
     pub fn omits(&self, boolean: bool, message: &M) -> bool {
@@ -167,6 +195,10 @@ impl<M: 'static> Key<M> {
             | ValueType::Names(field)
             | ValueType::Regions(field)
             | ValueType::Events(field) => (field.get)(message).cloned(),
+            ValueType::Matchers(fields) => Some(fields.texts(message)),
+            ValueType::Labels(field) if self.has_label_text() => {
+                (field.get)(message).map(label_texts)
+            }
             ValueType::Labels(field) => (field.get)(message).map(|labels| {
                 let labels = labels.iter().map(|(key, value)| format!("{key}={value}"));
                 let mut labels: Vec<String> = labels.collect();
@@ -258,8 +290,11 @@ impl<M: 'static> Key<M> {
                 let names = texts.iter().map(|name| name.trim().to_owned());
                 parser.set(field, Ok(names.collect()));
             }
-            // Other maps, such as the parameters of a script, have literal values.
-            ValueType::Labels(field) => parser.map(field, texts, self.name == "labels"),
+            ValueType::Labels(field) => parser.map(field, texts, self),
+            ValueType::Matchers(fields) => {
+                let lists = parser.parse_each(texts, matchers);
+                fields.set(parser.message, lists.concat());
+            }
             ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
                 parser.each(field, texts, header);
             }
@@ -278,7 +313,7 @@ struct ValueParser<'a, M> {
     errors: Vec<Unreadable>,
 }
 
-impl<M> ValueParser<'_, M> {
+impl<M: 'static> ValueParser<'_, M> {
     fn set<T>(&mut self, field: &Field<M, T>, read: Result<T, Unreadable>) {
         match read {
             Ok(value) => (field.set)(self.message, value),
@@ -292,28 +327,34 @@ impl<M> ValueParser<'_, M> {
         texts: &[String],
         read: impl Fn(&str) -> Result<T, Unreadable>,
     ) {
+        let values = self.parse_each(texts, read);
+        (field.set)(self.message, values);
+    }
+
+    /// The valid values. The errors of the others are recorded.
+    fn parse_each<T>(
+        &mut self,
+        texts: &[String],
+        read: impl Fn(&str) -> Result<T, Unreadable>,
+    ) -> Vec<T> {
         let read = texts.iter().filter_map(|text| {
             let one = read(text);
             one.map_err(|error| self.errors.push(error)).ok()
         });
-        let values = read.collect();
-        (field.set)(self.message, values);
+        read.collect()
     }
 
-    fn map(&mut self, field: &Field<M, HashMap<String, String>>, texts: &[String], trim: bool) {
+    fn map(&mut self, field: &Field<M, HashMap<String, String>>, texts: &[String], of: &Key<M>) {
         let mut labels = HashMap::new();
-        for text in texts {
-            let (key, value) = match label(text) {
-                Ok(label) => label,
-                Err(error) => {
-                    self.errors.push(error);
-                    continue;
-                }
+        for (key, value) in self.parse_each(texts, |text| of.map_entries(text)).concat() {
+            // Whitespace remains in label text only if it is quoted.
+            let key = if of.has_label_text() {
+                key.as_str()
+            } else {
+                key.trim()
             };
-            let shown = excerpt(key.trim());
-            let value = if trim { value.trim() } else { &value }.to_owned();
-            if labels.insert(key.trim().to_owned(), value).is_some() {
-                let message = format!("`{shown}` is specified twice");
+            if labels.insert(key.to_owned(), value).is_some() {
+                let message = format!("`{}` is specified twice", excerpt(key));
                 self.errors
                     .push(Unreadable::new(message, "specify each key only once"));
             }
@@ -368,6 +409,7 @@ mod tests {
             ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
                 vec!["Accept: */*", "X-A: b: c"]
             }
+            ValueType::Matchers(_) => vec!["a=\"b, c=d\"", "env!~dev|test", "team=data"],
             ValueType::Steps(_) => vec!["5m=one, another", "1h=boss"],
             ValueType::Name | ValueType::Map(_) | ValueType::Kind(..) | ValueType::HttpSteps(_) => {
                 vec![]

@@ -29,30 +29,44 @@ pub enum InvalidPattern {
     Syntax(String, String),
 }
 
+impl InvalidPattern {
+    pub(super) fn syntax(text: &str, report: &str) -> Self {
+        // The last line has the cause. The preceding lines show the position.
+        let last = report.lines().last().unwrap_or_default();
+        let cause = last.trim().trim_start_matches("error: ").to_owned();
+        Self::Syntax(excerpt(text), cause)
+    }
+}
+
 impl Pattern {
     /// Compiles a regular expression.
     ///
     /// # Errors
     /// The expression is invalid or too large.
     pub fn parse(text: &str) -> Result<Self, InvalidPattern> {
-        if text.len() > PATTERN_MAX {
-            return Err(InvalidPattern::TooLong);
+        Self::check_length(text)?;
+        Self::compile(text, text)
+    }
+
+    pub(super) const fn check_length(text: &str) -> Result<(), InvalidPattern> {
+        match text.len() {
+            0..=PATTERN_MAX => Ok(()),
+            _ => Err(InvalidPattern::TooLong),
         }
-        let shown = || excerpt(text);
-        regex::RegexBuilder::new(text)
+    }
+
+    /// Compiles `source`, which contains the user's `text`.
+    pub(super) fn compile(text: &str, source: &str) -> Result<Self, InvalidPattern> {
+        regex::RegexBuilder::new(source)
             .size_limit(COMPILED_MAX)
             .dfa_size_limit(CACHE_MAX)
             .build()
             .map(|regex| Self(Arc::new(regex)))
             .map_err(|error| {
                 if matches!(error, regex::Error::CompiledTooBig(_)) {
-                    return InvalidPattern::TooLarge(shown());
+                    return InvalidPattern::TooLarge(excerpt(text));
                 }
-                // The last line has the cause. The preceding lines show the position.
-                let message = error.to_string();
-                let last = message.lines().last().unwrap_or_default();
-                let cause = last.trim().trim_start_matches("error: ").to_owned();
-                InvalidPattern::Syntax(shown(), cause)
+                InvalidPattern::syntax(text, &error.to_string())
             })
     }
 

@@ -7,6 +7,7 @@ use crate::annotations::Annotations;
 use crate::difference::Field;
 use crate::duration;
 use crate::id::ChannelId;
+use crate::matcher::label_texts;
 use crate::name::Region;
 
 /// All fields, with secrets marked. `channel` returns the name of a channel.
@@ -35,8 +36,7 @@ pub fn fields(spec: &MonitorSpec, channel: &dyn Fn(ChannelId) -> String) -> Vec<
 }
 
 pub fn labels_field(labels: &BTreeMap<String, String>) -> Field {
-    let labels: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v}")).collect();
-    Field::new("labels", labels.join(","))
+    Field::new("labels", label_texts(labels).join(","))
 }
 
 /// The channels that are notified in addition to those that routes select.

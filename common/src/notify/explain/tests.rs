@@ -7,7 +7,7 @@ use vigilmon_model::time::Time;
 
 use super::*;
 use crate::heartbeat::HeartbeatDraft;
-use crate::notify::testkit::{channel_id, route, routing, then};
+use crate::notify::testkit::{channel_id, matchers, route, routing, then};
 
 /// The critical monitor `api`, with three regions and the label `team=core`.
 fn monitor(notify: &[u8]) -> Monitor {
@@ -113,10 +113,7 @@ fn a_step_is_shown_only_if_it_would_notify_a_channel() {
 fn each_failed_matcher_is_listed_with_the_actual_value() {
     let mut other = route(1, &[1]);
     other.severity = vec![Severity::Info, Severity::Warning];
-    other.labels = BTreeMap::from([
-        ("team".to_owned(), "web".to_owned()),
-        ("tier".to_owned(), "1".to_owned()),
-    ]);
+    other.labels = matchers("team=web, team!~c.*, tier=1, zone!=a");
     other.monitors = vec![vigilmon_model::name::Name::parse("shop").unwrap()];
     other.scopes = vec![Scope::Regional];
     other.events = vec!["system".to_owned()];
@@ -127,6 +124,7 @@ fn each_failed_matcher_is_listed_with_the_actual_value() {
         "severity: matches only info, warning (not critical)",
         "monitor: matches only shop",
         "label: requires team=web, but the monitor has team=core",
+        "label: requires team!~c.*, but the monitor has team=core",
         "label: requires tier=1, but the monitor has no tier label",
     ];
     assert_eq!(reasons(&all[0]), expected);

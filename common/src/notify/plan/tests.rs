@@ -12,7 +12,7 @@ use crate::notify::channel::{ChannelKind, Route, StoredValue, event};
 use crate::notify::message::Message;
 use crate::notify::service::{Outgoing, SERVICES, Service, Settings};
 use crate::notify::testkit::{
-    START, channel_id, incident, route, routing, service_channel, step, system_incident,
+    START, channel_id, incident, matchers, route, routing, service_channel, step, system_incident,
     webhook_channel,
 };
 
@@ -100,7 +100,7 @@ fn a_channel_of_several_routes_gets_a_transition_once() {
 fn a_route_that_does_not_match_notifies_no_channel() {
     let mismatches: [fn(&mut Route); 3] = [
         |r| r.severity = vec![Severity::Info],
-        |r| r.labels = BTreeMap::from([("team".to_owned(), "other".to_owned())]),
+        |r| r.labels = matchers("team=other"),
         |r| r.monitors = vec![vigilmon_model::name::Name::parse("shop").unwrap()],
     ];
     for change in mismatches {

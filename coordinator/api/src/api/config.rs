@@ -543,7 +543,15 @@ impl Converter<'_> {
             desired.reports.extend(name.map(|name| (name, report)));
             desired.channels.push(channel);
         }
-        for (index, route) in wire.routes.into_iter().enumerate() {
+        let stored_routes = BTreeMap::from_iter(current.routes.values().map(|it| (&it.name, it)));
+        for (index, mut route) in wire.routes.into_iter().enumerate() {
+            // Older clients never set the field.
+            if route.matchers.is_empty()
+                && let Ok(name) = Name::parse(&route.name)
+                && let Some(stored) = stored_routes.get(&name)
+            {
+                route.matchers = stored.labels.others();
+            }
             let mut nested = Problems::none();
             desired
                 .routes

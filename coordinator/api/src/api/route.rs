@@ -2,7 +2,6 @@
 
 use vigilmon_common::id::RouteId;
 use vigilmon_common::monitor::Severity;
-use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::explain::{self, Explanation};
 use vigilmon_common::notify::gaps::{Gaps, filtered_webhooks_warning};
@@ -165,7 +164,7 @@ async fn save(ctx: &Editor, draft: RouteDraft, replaces: Option<Replaces>) -> Re
 
 fn new_draft(ctx: &Viewer, request: v1::CreateRouteRequest) -> Result<RouteDraft> {
     let input = error::required(request.route, "route")?;
-    draft(ctx, input, &[])
+    draft(ctx, input, None)
 }
 
 fn edited_draft(
@@ -175,15 +174,19 @@ fn edited_draft(
     mask: &[String],
 ) -> Result<RouteDraft> {
     let merged = updated(&to_wire(ctx, stored), input, mask)?;
-    draft(ctx, merged, &stored.monitors)
+    draft(ctx, merged, Some(stored))
 }
 
-/// Converts and validates a route. It may keep the `stored` monitor names even if they were deleted.
-fn draft(ctx: &Viewer, wire: v1::Route, stored: &[Name]) -> Result<RouteDraft> {
+/// Converts and validates a route. It may keep the monitor names and labels of the `stored` one.
+fn draft(ctx: &Viewer, wire: v1::Route, stored: Option<&Route>) -> Result<RouteDraft> {
     let mut problems = Problems::none();
     let draft = draft_from_wire(wire, &mut problems);
-    let names = &*ctx.directory();
-    error::combine_problems(problems, draft.check(&WithStoredNames { names, stored }))?;
+    let names = WithStoredNames {
+        names: &*ctx.directory(),
+        stored: stored.map_or(&[], |it| &it.monitors),
+        labels: stored.map(|it| it.labels.equalities()).unwrap_or_default(),
+    };
+    error::combine_problems(problems, draft.check(&names))?;
     Ok(draft)
 }
 

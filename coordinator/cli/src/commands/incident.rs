@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use tonic::{Code, Response, Status};
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_proto::v1;
 
@@ -322,14 +323,7 @@ fn annotations(incident: &v1::Incident) -> Vec<String> {
             );
             // An incoming alert has no monitor that would list them.
             if is_incoming(incident) {
-                let mut labels = Vec::from_iter(
-                    facts
-                        .labels
-                        .iter()
-                        .map(|(key, value)| format!("{key}={value}")),
-                );
-                labels.sort();
-                lines.extend(format::filled("Labels", labels, ", "));
+                lines.extend(format::filled("Labels", label_texts(&facts.labels), ", "));
             }
             lines
         }

@@ -28,7 +28,8 @@ pub(crate) enum RouteCommand {
     #[command(after_help = "Examples:\n  \
         vigilmon route add all --to team\n  \
         vigilmon route add urgent --severity critical --to team \\\n    \
-        --then 5m=on-call --remind 30m")]
+        --then 5m=on-call --remind 30m\n  \
+        vigilmon route add rest --label 'team!=shop' --to platform")]
     Add(AddArgs),
     /// List routes
     List,

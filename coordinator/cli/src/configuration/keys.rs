@@ -205,7 +205,7 @@ impl<M: Clone + Default> Keys<M> {
         };
         check::value(&node, key, &full)?;
         if key.value.is_pairs() {
-            let pairs = values::pairs(&node, if is_headers(key) { ':' } else { '=' });
+            let pairs = values::key_pairs(&node, key);
             node = Node::map(pairs.iter().map(|(name, it)| (&**name, Node::scalar(it))));
         }
         if let Some(reason) = forbidden(key, &node, origin) {

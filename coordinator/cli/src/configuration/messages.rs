@@ -58,7 +58,8 @@ impl Messages {
             self.wire.channels.push(v1::Channel { name, ..channel });
         }
         for node in items(root.get("routes")) {
-            let (name, route) = self.object("routes", node, &ROUTE, problems);
+            let (name, mut route) = self.object("routes", node, &ROUTE, problems);
+            route.make_matchers_explicit();
             self.wire.routes.push(v1::Route { name, ..route });
         }
         for node in items(root.get("monitors")) {

@@ -116,6 +116,7 @@ fn value<M: Default>(value: &ValueType<M>) -> Value {
         | ValueType::Regions(_)
         | ValueType::Joined(_) => or_list(text()),
         ValueType::Labels(_)
+        | ValueType::Matchers(_)
         | ValueType::RequestHeaders(_)
         | ValueType::AnswerHeaders(_)
         | ValueType::Pairs(_)

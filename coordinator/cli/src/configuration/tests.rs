@@ -139,7 +139,7 @@ routes: x
             "a.yaml:13:5: monitor api: htpp: unknown monitor key `htpp`; did you mean `http`?",
             "a.yaml:14:5: monitor: name: is required for a monitor",
             "a.yaml:14:11: monitor: http: expected a map, found a list",
-            "a.yaml:15:13: monitor: labels: the value has no `=`; use key: value or key=value",
+            "a.yaml:15:13: monitor: labels: `3` has no `=`; use key=value",
             "a.yaml:16:1: unknown top-level key `colour`; valid keys are regions, channels, routes, monitors, heartbeats, status_pages, silences, maintenance, objectives",
             "a.yaml:17:9: routes: expected a list",
         ]

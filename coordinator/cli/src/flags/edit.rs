@@ -39,7 +39,11 @@ impl<M: FromFlags> ParsedFlags<M> {
         mask.extend(self.mask.iter().cloned());
         let mut errors = FlagErrors::default();
         for change in &self.changes {
-            mask.extend(errors.record(change.apply(stored, &mut message)));
+            mask.extend(
+                errors
+                    .record(change.apply(stored, &mut message))
+                    .unwrap_or_default(),
+            );
         }
         errors.or((message, mask))
     }

@@ -31,7 +31,9 @@ impl<M: FromFlags> Flags<M> {
             let values = self.raw(flag.id());
             let widens = match key.value {
                 // Every label must match, whereas one entry of the other lists is enough.
-                ValueType::Labels(_) => values.iter().any(String::is_empty),
+                ValueType::Labels(_) | ValueType::Matchers(_) => {
+                    values.iter().any(String::is_empty)
+                }
                 _ => !values.is_empty() && values.iter().all(String::is_empty),
             };
             if widens {

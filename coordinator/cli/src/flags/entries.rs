@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use clap::{Arg, ArgAction};
 use vigilmon_common::duration;
+use vigilmon_common::matcher::{Matcher, Operator};
 use vigilmon_common::name::is_same;
 use vigilmon_common::shell::shell_word;
 use vigilmon_common::status_page::EntryParts;
@@ -35,6 +36,7 @@ pub(super) fn list_path<M>(key: &Key<M>) -> Option<&'static str> {
         ValueType::Words(_, field) => Some(field.path),
         ValueType::Durations(field) => Some(field.path),
         ValueType::Labels(field) => Some(field.path),
+        ValueType::Matchers(fields) => Some(fields.labels.path),
         ValueType::Steps(field) => Some(field.path),
         ValueType::Secrets(field) => Some(field.path),
         _ => None,
@@ -45,7 +47,12 @@ pub(super) fn list_path<M>(key: &Key<M>) -> Option<&'static str> {
 /// labels, request headers and secrets.
 pub(super) fn args<M>(key: &Key<M>, flag: &'static Flag) -> [Arg; 2] {
     let (add_help, remove_help, remove_value) = match key.value {
-        ValueType::Labels(_) if key.name == "labels" => (
+        ValueType::Matchers(_) => (
+            "Add a matcher, and keep the others; key=value replaces the value of that key (repeatable)",
+            "Remove a matcher, or all matchers of a key (repeatable)",
+            "KEY|MATCHER",
+        ),
+        ValueType::Labels(_) if key.has_label_text() => (
             "Add a label or change its value, and keep the other labels (repeatable)",
             "Remove a label (repeatable)",
             "KEY",
@@ -151,7 +158,7 @@ impl<M: FromFlags> Flags<M> {
         };
         let (add, remove) = (read("add", parse_entry), read("remove", parse_pattern));
         if matches!(key.value, ValueType::Labels(_)) {
-            errors.record(label_map(flag.name(), &add));
+            errors.record(label_map(flag.name(), &add, |text| key.map_entries(text)));
         }
         ListChange {
             key,
@@ -165,9 +172,16 @@ impl<M: FromFlags> Flags<M> {
 /// Converts the value of `--add-X` to entries in the form that the API returns.
 fn parse_entry<M: FromFlags>(key: &Key<M>, flag: &str, text: &str) -> Result<Vec<String>, Failure> {
     match key.value {
-        ValueType::Labels(_) => {
-            value::label(text).map_err(invalid_flag(flag, exit::USAGE))?;
-            Ok(vec![text.to_owned()])
+        ValueType::Labels(_) | ValueType::Matchers(_) => {
+            if matches!(key.value, ValueType::Labels(_)) {
+                key.map_entries(text)
+                    .map_err(invalid_flag(flag, exit::USAGE))?;
+            }
+            if !key.has_label_text() {
+                return Ok(vec![text.to_owned()]);
+            }
+            let matchers = value::matchers(text).map_err(invalid_flag(flag, exit::USAGE))?;
+            Ok(matchers.iter().map(Matcher::to_string).collect())
         }
         ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
             let header = header(flag, text)?;
@@ -199,7 +213,8 @@ fn parse_pattern<M: FromFlags>(
     text: &str,
 ) -> Result<Vec<String>, Failure> {
     match key.value {
-        ValueType::Labels(_) => Ok(vec![text.to_owned()]),
+        _ if key.has_label_text() && text.contains(['=', '~']) => parse_entry(key, flag, text),
+        ValueType::Labels(_) | ValueType::Matchers(_) => Ok(vec![text.to_owned()]),
         ValueType::Secrets(_) => Ok(text.split('=').take(1).map(str::to_owned).collect()),
         ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
             Ok(vec![match value::header(text) {
@@ -217,8 +232,8 @@ fn parse_pattern<M: FromFlags>(
 }
 
 impl<M: FromFlags> ListChange<M> {
-    /// Sets the list in `update` to that of `stored` with this change applied, and returns its path.
-    pub(super) fn apply(&self, stored: &M, update: &mut M) -> Result<String, Failure> {
+    /// Sets the list in `update` to that of `stored` with this change applied, and returns its paths.
+    pub(super) fn apply(&self, stored: &M, update: &mut M) -> Result<Vec<String>, Failure> {
         let present = effective(self.key, stored);
         let default = self.key.documented_default();
         let (id, name) = (self.flag.id(), self.flag.name());
@@ -248,12 +263,21 @@ impl<M: FromFlags> ListChange<M> {
             return Err(Failure::new(exit::FAILED, message, hint));
         }
         self.write(entries, update)?;
-        let path = list_path(self.key).unwrap_or_default();
-        Ok(format!("{}{path}", M::WITHIN))
+        let paths = match &self.key.value {
+            ValueType::Matchers(fields) => fields.paths().to_vec(),
+            _ => Vec::from_iter(list_path(self.key)),
+        };
+        Ok(paths
+            .iter()
+            .map(|path| format!("{}{path}", M::WITHIN))
+            .collect())
     }
 
     /// Appends new entries. One that has the name of an existing entry takes its place.
     fn add_to(&self, entries: &mut Vec<String>) {
+        if self.key.has_label_text() {
+            return self.add_labels_to(entries);
+        }
         let replaces = !matches!(self.key.value, ValueType::Steps(_));
         let add: Vec<String> = self
             .add
@@ -272,6 +296,17 @@ impl<M: FromFlags> ListChange<M> {
             entries.retain(|entry| !is_outdated(entry));
             entries.insert(position.unwrap_or(entries.len()), added.clone());
         }
+    }
+
+    /// Appends new matchers. An equality replaces the equality of the same key.
+    fn add_labels_to(&self, entries: &mut Vec<String>) {
+        let equality_key = |entry: &String| {
+            let equality = matcher(entry).filter(|it| it.operator == Operator::Equal);
+            equality.map(|it| it.key)
+        };
+        let replaced = Vec::from_iter(self.add.iter().filter_map(equality_key));
+        entries.retain(|entry| equality_key(entry).is_none_or(|key| !replaced.contains(&key)));
+        entries.extend(self.add.iter().cloned());
     }
 
     /// A status page entry with the group and the public name of the existing one, where it omits them.
@@ -296,9 +331,10 @@ impl<M: FromFlags> ListChange<M> {
 
     fn write(&self, mut entries: Vec<String>, update: &mut M) -> Result<(), Failure> {
         match &self.key.value {
-            // `Key::read` would trim the stored values.
+            // `Key::read` would reject a key that is added twice.
             ValueType::Labels(field) => {
-                (field.set)(update, label_map(self.flag.name(), &entries)?);
+                let parse = |text: &str| self.key.map_entries(text);
+                (field.set)(update, label_map(self.flag.name(), &entries, parse)?);
                 return Ok(());
             }
             ValueType::Steps(_) => entries = steps(&entries),
@@ -310,7 +346,7 @@ impl<M: FromFlags> ListChange<M> {
         })
     }
 
-    /// What identifies an entry: a label's key, a header's name, a step's delay or a monitor's name.
+    /// What identifies an entry: a parameter's key, a header's name, a step's delay or a monitor's name.
     fn name_of<'a>(&self, entry: &'a str) -> &'a str {
         let before = |separator: char| entry.split(separator).next().unwrap_or(entry);
         match self.key.value {
@@ -325,6 +361,9 @@ impl<M: FromFlags> ListChange<M> {
         // The coordinator normalizes the spaces around the operator of a JSON assertion.
         if self.flag.id() == "json" && unspaced(pattern) == unspaced(entry) {
             return true;
+        }
+        if self.key.has_label_text() {
+            return is_same(pattern, entry) || matcher(entry).is_some_and(|it| it.key == pattern);
         }
         let name = self.name_of(entry);
         // The value of a secret header is unknown, so only its name can be compared.
@@ -350,6 +389,11 @@ impl<M: FromFlags> ListChange<M> {
         };
         Failure::new(exit::FAILED, message, hint)
     }
+}
+
+/// The matcher that an entry of label text stands for.
+fn matcher(entry: &str) -> Option<Matcher> {
+    Matcher::parse_list(entry).ok()?.pop()
 }
 
 /// An assertion without the whitespace outside its quoted strings.

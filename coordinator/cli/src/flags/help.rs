@@ -12,6 +12,7 @@ pub(super) fn text<M: FromFlags>(key: &Key<M>, flag: &Flag, is_edit: bool) -> St
     let syntax = match &key.value {
         ValueType::Texts(_)
         | ValueType::Labels(_)
+        | ValueType::Matchers(_)
         | ValueType::RequestHeaders(_)
         | ValueType::AnswerHeaders(_)
         | ValueType::Secrets(_)

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use vigilmon_common::id::{ChannelId, RouteId};
-use vigilmon_common::name::composed_values;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step, StoredValue};
+use vigilmon_common::notify::label_matchers::LabelMatchers;
 use vigilmon_common::notify::service::{Service, URL};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::rotation::Rotation;
@@ -117,8 +117,8 @@ impl Stored for Route {
             id: raw(self.id.as_bytes()),
             name: self.name.as_str().to_owned(),
             severity: self.severity.iter().map(ToString::to_string).collect(),
-            labels: self.labels.clone().into_iter().collect(),
-            matchers: Vec::new(),
+            labels: self.labels.equalities().into_iter().collect(),
+            matchers: self.labels.others(),
             monitors: self.monitors.iter().map(ToString::to_string).collect(),
             events: self.events.clone(),
             scopes: self.scopes.iter().map(ToString::to_string).collect(),
@@ -143,7 +143,8 @@ impl Stored for Route {
                 .iter()
                 .map(|s| parse_field(s))
                 .collect::<Result<_, _>>()?,
-            labels: composed_values(m.labels),
+            labels: LabelMatchers::stored(&m.labels.into_iter().collect(), &m.matchers)
+                .map_err(Invalid::new)?,
             monitors: m
                 .monitors
                 .iter()

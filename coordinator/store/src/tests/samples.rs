@@ -23,6 +23,7 @@ use vigilmon_common::monitor::draft::{HttpDraft, Known, MonitorDraft};
 use vigilmon_common::monitor::{CheckHash, Monitor, Severity};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step};
+use vigilmon_common::notify::label_matchers::LabelMatchers;
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowState, RowSubject};
 use vigilmon_common::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
 use vigilmon_common::problem::Problems;
@@ -526,7 +527,8 @@ pub(super) fn route(n: u64) -> Route {
         id: RouteId::from_bytes(bytes(n)),
         name: name("route", n),
         severity: vec![Severity::Critical, Severity::Info],
-        labels: BTreeMap::from([("team".to_owned(), "a".to_owned())]),
+        labels: LabelMatchers::stored(&BTreeMap::new(), &["team=a, env!~'b,c=.*'".to_owned()])
+            .unwrap(),
         monitors: vec![name("monitor", n)],
         events: vec!["opened".to_owned()],
         scopes: vec![Scope::Regional],

@@ -18,6 +18,7 @@ use vigilmon_common::incident::{
     TransitionKind,
 };
 use vigilmon_common::incoming;
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::monitor::display_target;
 use vigilmon_common::notify::matching::{self, Case, Silenced};
 use vigilmon_common::notify::routing::Routing;
@@ -292,12 +293,7 @@ fn build_page(
         is_incoming: incident.is_incoming(),
         deadline: None,
         labels: match &incident.subject {
-            Subject::Monitor(facts) if facts.is_incoming() => Vec::from_iter(
-                facts
-                    .labels
-                    .iter()
-                    .map(|(key, value)| format!("{key}={value}")),
-            ),
+            Subject::Monitor(facts) if facts.is_incoming() => label_texts(&facts.labels),
             Subject::Monitor(_) | Subject::System(_) => Vec::new(),
         },
         monitor,

@@ -11,6 +11,7 @@ use jiff::tz::TimeZone;
 use vigilmon_api::api;
 use vigilmon_api::api::uptime::{Report, ReportRow, report};
 use vigilmon_api::api::{Viewer, contains_folded};
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::name::has_labels;
 use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::plural::counted;
@@ -137,11 +138,7 @@ impl View {
 
     /// The form for a channel that receives this report every month.
     fn channel_form(&self) -> String {
-        let labels = self
-            .labels
-            .iter()
-            .map(|(key, value)| format!("{key}={value}"));
-        let labels = Vec::from_iter(labels).join("\n");
+        let labels = label_texts(&self.labels).join("\n");
         let params = [
             ("report.every", "monthly"),
             ("report.labels", &labels),

@@ -11,6 +11,8 @@ use crate::fixture::{Fixture, HOOK, MAIL, WAIT_TIMEOUT, wall_time, without_schem
 use crate::form_client::DashboardSession;
 use crate::heartbeats::time;
 
+mod matchers;
+
 /// The name of the escalation channel and of its inbox.
 const ESCALATION: &str = "later";
 

@@ -186,12 +186,7 @@ fn empty_and_repeated_flags_are_rejected_or_reported() {
     }
     run(&cli, "monitor edit web --every 1m --every 2m", 2);
     assert!(cli.rows(&["route", "list"]).is_empty() && cli.rows(&["silence", "list"]).is_empty());
-    for command in [
-        "monitor edit web",
-        "monitor list",
-        "route add r --to one",
-        "silence add --for 1h",
-    ] {
+    for command in ["monitor edit web", "monitor list", "silence add --for 1h"] {
         let done = run(&cli, &format!("{command} --label a=1 --label a=2"), 0);
         assert_eq!(
             done.err.matches("`a` is specified twice").count(),
@@ -200,24 +195,6 @@ fn empty_and_repeated_flags_are_rejected_or_reported() {
         );
     }
     assert_eq!(cli.json(&["monitor", "show", "web"])["labels"]["a"], "2");
-}
-
-#[test]
-fn labels_that_are_joined_by_a_comma_cause_a_warning() {
-    let up = Up::start(&Options::new());
-    let cli = up.cli();
-    for (command, flag) in [
-        ("heartbeat add job --every 1h", "--label"),
-        ("heartbeat edit job", "--add-label"),
-        ("monitor list", "--label"),
-        ("silence add --for 1h", "--label"),
-    ] {
-        let err = run(&cli, &format!("{command} {flag} x=1,y=2"), 0).err;
-        assert!(err.contains("one label, x, with the value 1,y=2"), "{err}");
-        assert!(err.contains(&format!("{flag} x=1 {flag} y=2")), "{err}");
-    }
-    let err = run(&cli, "heartbeat edit job --add-label z=1,2", 0).err;
-    assert!(!err.contains("one label"), "{err}");
 }
 
 #[test]

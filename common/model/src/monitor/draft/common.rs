@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use super::bounds::available_channels_hint;
 use super::{Known, LABELS_MAX};
 use crate::id::ChannelId;
+use crate::matcher::{Matcher, Operator};
 use crate::monitor::Severity;
-use crate::name::{Name, composed};
+use crate::name::{Name, composed, is_same};
 use crate::problem::Problems;
 use crate::text::excerpt;
 
@@ -48,7 +49,7 @@ pub fn labels(
     problems: &mut Problems,
 ) -> BTreeMap<String, String> {
     let labels = input.cloned().unwrap_or_default();
-    check_label_count(&labels, problems);
+    check_label_count(labels.len(), problems);
     let key_char = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);
     for (key, value) in &labels {
         if !(1..=LABEL_KEY_MAX).contains(&key.len()) || !key.chars().all(key_char) {
@@ -68,10 +69,28 @@ pub fn labels(
     normalized_labels(labels)
 }
 
-/// Validates only the size of the labels that a route or silence requires. Nothing larger can match.
-pub fn check_label_selector(labels: &BTreeMap<String, String>, problems: &mut Problems) {
-    check_label_count(labels, problems);
-    for (key, value) in labels.iter().take(LABELS_MAX) {
+/// Validates the size of the label matchers of a route or silence, because nothing larger can match.
+///
+/// Also rejects a key that ends in `!`, which is what an older CLI sends for `team!=shop`. The `stored`
+/// labels are exempt from that rule, so that their route or silence stays editable.
+pub fn check_label_selector(
+    matchers: &[Matcher],
+    stored: &BTreeMap<String, String>,
+    problems: &mut Problems,
+) {
+    check_label_count(matchers.len(), problems);
+    for matcher in matchers.iter().take(LABELS_MAX) {
+        let (key, value) = (&matcher.key, &matcher.value);
+        let is_stored = matcher.operator == Operator::Equal
+            && stored.get(key).is_some_and(|it| is_same(it, value));
+        if key.ends_with('!') && !is_stored {
+            problems.add(
+                "labels",
+                format!("the label key `{}` ends in `!`", excerpt(key)),
+                "only routes support `!=`; specify it as text instead of a map entry, with a current CLI or \
+                 in the API's `matchers`",
+            );
+        }
         if key.len() > LABEL_KEY_MAX {
             let message = format!("the label key `{}` is too long", excerpt(key));
             problems.add(
@@ -80,7 +99,9 @@ pub fn check_label_selector(labels: &BTreeMap<String, String>, problems: &mut Pr
                 format!("use at most {LABEL_KEY_MAX} characters"),
             );
         }
-        if value.chars().nth(LABEL_VALUE_MAX).is_some() {
+        // A regular expression has its own limit. Normalization may have expanded a stored value.
+        let is_limited = !matcher.operator.is_regex() && !is_stored;
+        if is_limited && value.chars().nth(LABEL_VALUE_MAX).is_some() {
             let message = format!("the value of the label `{}` is too long", excerpt(key));
             problems.add(
                 "labels",
@@ -91,9 +112,9 @@ pub fn check_label_selector(labels: &BTreeMap<String, String>, problems: &mut Pr
     }
 }
 
-fn check_label_count(labels: &BTreeMap<String, String>, problems: &mut Problems) {
-    if labels.len() > LABELS_MAX {
-        let message = format!("too many labels ({})", labels.len());
+fn check_label_count(count: usize, problems: &mut Problems) {
+    if count > LABELS_MAX {
+        let message = format!("too many labels ({count})");
         problems.add("labels", message, format!("specify at most {LABELS_MAX}"));
     }
 }

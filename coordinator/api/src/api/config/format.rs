@@ -9,6 +9,7 @@ use vigilmon_common::difference::{Field, difference};
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::Incident;
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
@@ -377,6 +378,7 @@ impl ChangeList {
         let wire = route_to_wire(route, "", &|id| self.channels.get(&id).cloned());
         let list = |words: Vec<String>| words.join(",");
         let severity = route.severity.iter().map(ToString::to_string).collect();
+        let labels = route.labels.iter().map(ToString::to_string).collect();
         let scope = route.scopes.iter().map(ToString::to_string).collect();
         let then = route.then.iter().zip(&wire.then);
         let then = then.map(|(step, wire)| {
@@ -385,7 +387,7 @@ impl ChangeList {
         });
         vec![
             Field::new("match.severity", list(severity)),
-            Field::new("match.labels", label_list(&route.labels)),
+            Field::new("match.labels", list(labels)),
             Field::new("match.monitor", list(wire.monitors)),
             Field::new("match.event", list(wire.events)),
             Field::new("match.scope", list(scope)),
@@ -429,8 +431,7 @@ fn objective_fields(objective: &Objective) -> Vec<Field> {
 }
 
 fn label_list(labels: &BTreeMap<String, String>) -> String {
-    let pairs = labels.iter().map(|(key, value)| format!("{key}={value}"));
-    Vec::from_iter(pairs).join(",")
+    label_texts(labels).join(",")
 }
 
 fn detail_fields(details: &PageDetails) -> Vec<Field> {

@@ -64,8 +64,7 @@ pub(super) struct Submitted {
 }
 
 impl Submitted {
-    /// Sets the fields of monitors, heartbeats and maintenance windows that would otherwise keep their
-    /// stored values.
+    /// Sets the fields that would otherwise keep their stored values.
     pub(super) fn make_explicit(&mut self) {
         for encoded in &mut self.monitors {
             // A malformed monitor is reported when it is converted.
@@ -81,6 +80,9 @@ impl Submitted {
         for channel in &mut self.others.channels {
             channel.report.get_or_insert_with(v1::ChannelReport::off);
             channel.fill_notify_shifts(false);
+        }
+        for route in &mut self.others.routes {
+            route.make_matchers_explicit();
         }
         for window in &mut self.others.maintenance {
             window.announce.get_or_insert_default();

@@ -51,13 +51,14 @@ pub async fn undo(ctx: &Editor, request: v1::UndoRequest) -> Result<v1::ApplyRes
         let Reversal {
             configuration,
             etag,
-            prepared,
+            mut prepared,
             names,
             notes,
             ..
         } = work
             .await
             .map_err(|error| ApiError::Internal(error.to_string()))??;
+        prepared.extras.is_undo = true;
         let applied = plan_and_apply(
             ctx,
             Request::replacing(configuration, etag),

@@ -168,6 +168,7 @@ fn match_all_system_incidents(routes: &[v1::Route]) -> bool {
                 && (route.severities.is_empty() || route.severities.contains(&severity))
                 && route.monitors.is_empty()
                 && route.labels.is_empty()
+                && route.matchers.is_empty()
         })
     })
 }

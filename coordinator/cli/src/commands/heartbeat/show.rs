@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 use vigilmon_common::duration;
 use vigilmon_common::heartbeat::{Cron, RUNS_MAX, slug_in_url};
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 use vigilmon_common::zones;
@@ -242,13 +243,7 @@ fn lines(
     lines.extend(uptime::recent_lines(&heartbeat.uptime));
     lines.push(field("Severity", &format::severity(spec.severity)));
     if !spec.labels.is_empty() {
-        let mut labels: Vec<String> = spec
-            .labels
-            .iter()
-            .map(|(k, v)| format!("{k}={v}"))
-            .collect();
-        labels.sort();
-        lines.extend(format::filled("Labels", labels, ", "));
+        lines.extend(format::filled("Labels", label_texts(&spec.labels), ", "));
     }
     if !spec.notify.is_empty() {
         lines.extend(format::filled("Notifications", spec.notify.clone(), ", "));

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use vigilmon_common::certificate;
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::monitor::display_target;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::phrase::{FAILING_SINCE, FLAPPING, split_awaited_votes, split_notes};
@@ -224,7 +225,7 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     lines.extend(settings::lines(&spec));
     lines.push(format::field("Severity", &format::severity(spec.severity)));
     if !spec.labels.is_empty() {
-        lines.extend(format::filled("Labels", labels(&spec), ", "));
+        lines.extend(format::filled("Labels", label_texts(&spec.labels), ", "));
     }
     if !spec.notify.is_empty() {
         lines.extend(format::filled("Notifications", spec.notify.clone(), ", "));
@@ -322,13 +323,6 @@ fn times_lines(times: &[v1::RegionResponseTimes]) -> Vec<String> {
         lines.insert(0, "  Response times (last 24 hours)".to_owned());
     }
     lines
-}
-
-fn labels(spec: &v1::MonitorSpec) -> Vec<String> {
-    let pair = |(key, value): (&String, &String)| format!("{key}={value}");
-    let mut labels: Vec<String> = spec.labels.iter().map(pair).collect();
-    labels.sort();
-    labels
 }
 
 fn region_lines(region: &v1::RegionState, width: usize) -> Vec<String> {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::uptime::report::Month;
 use vigilmon_proto::v1;
 
@@ -114,8 +115,7 @@ pub(super) fn to_json(objective: &v1::Objective) -> Value {
 }
 
 fn labels(objective: &v1::Objective) -> String {
-    let sorted = BTreeMap::from_iter(&objective.labels).into_iter();
-    Vec::from_iter(sorted.map(|(key, value)| format!("{key}={value}"))).join(",")
+    label_texts(&objective.labels).join(",")
 }
 
 fn window(objective: &v1::Objective) -> String {

@@ -1,6 +1,7 @@
 //! Formats routes as text and JSON. Text mentions the default scope only if `has_scopes` is set.
 
 use serde_json::{Value, json};
+use vigilmon_common::matcher::label_texts;
 use vigilmon_proto::v1;
 
 use crate::format;
@@ -66,6 +67,7 @@ pub(super) fn to_json(route: &v1::Route) -> Value {
         "name": route.name,
         "severity": severities(route),
         "labels": labels,
+        "matchers": route.matchers,
         "monitors": route.monitors,
         "event": route.events,
         "scope": scopes(route),
@@ -105,11 +107,8 @@ pub(super) fn scope_word(scope: i32) -> String {
 
 /// Each matcher: its flag name, its label in `route show`, and its values.
 fn matchers(route: &v1::Route) -> [(&'static str, &'static str, Vec<String>); 5] {
-    let mut labels: Vec<String> = route
-        .labels
-        .iter()
-        .map(|(k, v)| format!("{k}={v}"))
-        .collect();
+    let mut labels = label_texts(&route.labels);
+    labels.extend(route.matchers.iter().cloned());
     labels.sort();
     let monitor = |name: &String| match route.missing_monitors.contains(name) {
         true => format!("{name} (removed)"),
@@ -132,7 +131,11 @@ fn matches(route: &v1::Route, has_scopes: bool) -> String {
     let parts: Vec<String> = matchers(route)
         .into_iter()
         .filter(|(_, _, values)| !values.is_empty())
-        .map(|(name, _, values)| format!("{name} {}", values.join("|")))
+        // All labels must match, and `|` also occurs in their regular expressions.
+        .map(|(name, _, values)| match name {
+            "label" => format!("{name} {}", values.join(",")),
+            _ => format!("{name} {}", values.join("|")),
+        })
         .collect();
     if parts.is_empty() {
         let scope = if has_scopes { "global " } else { "" };

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use serde_json::{Value, json};
+use vigilmon_common::matcher::label_texts;
 use vigilmon_proto::v1;
 
 use crate::{format, local_zone};
@@ -37,9 +38,6 @@ pub(super) fn lines(silence: &v1::Silence, windows: usize) -> Vec<String> {
         }
     };
     let matching = silence.r#match.clone().unwrap_or_default();
-    let labels = labels(&matching)
-        .into_iter()
-        .map(|(key, value)| format!("{key}={value}"));
     add_field("Reason", &silence.reason);
     let announcement: Vec<_> = silence.announce.split_whitespace().collect();
     add_field("Announcement", &announcement.join(" "));
@@ -48,7 +46,7 @@ pub(super) fn lines(silence: &v1::Silence, windows: usize) -> Vec<String> {
     }
     add_field("Monitors", &matching.monitors.join(", "));
     add_field("Removed", &silence.missing_monitors.join(", "));
-    add_field("Labels", &labels.collect::<Vec<_>>().join(", "));
+    add_field("Labels", &label_texts(&matching.labels).join(", "));
     add_field("Severity", &severities(&matching).join(", "));
     add_field("Channels", &matching.channels.join(", "));
     if silence.next.len() > 1 {

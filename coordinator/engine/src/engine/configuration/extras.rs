@@ -20,6 +20,8 @@ pub struct PlanExtras {
     pub removal_cause: Cause,
     /// The `removals` whose cause is [`Cause::UndoneRestoration`] instead.
     pub undone_restorations: BTreeSet<MonitorId>,
+    /// Whether the desired objects are earlier versions, whose labels were accepted when they were saved.
+    pub is_undo: bool,
     /// The result of [`Self::plan_objectives`].
     pub objectives: Vec<Save<Objective>>,
     restorations: BTreeMap<ObjectKind, BTreeMap<String, Restoration>>,

@@ -15,7 +15,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallba
 use vigilmon_common::notify::route::{RouteDraft, RouteNames};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
-use vigilmon_common::references::{Updates, existing};
+use vigilmon_common::references::{Updates, WithStoredNames, existing};
 use vigilmon_common::report::{ReportUpdate, check_channel_type};
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::StatusPage;
@@ -444,6 +444,11 @@ impl<'a> Planner<'a> {
         let mut seen = BTreeSet::new();
         for (index, draft) in desired.iter().enumerate() {
             let path = format!("routes[{index}]");
+            let former = Name::parse(&draft.name)
+                .ok()
+                .and_then(|name| stored.get(&name).copied());
+            let labels = former.map(|it| it.labels.equalities());
+            let names = self.with_stored_labels(&names, &draft.labels, labels);
             let mut route = match draft.check(&names) {
                 Ok(route) => route,
                 Err(nested) => {
@@ -456,7 +461,7 @@ impl<'a> Planner<'a> {
                 continue;
             }
             route.project = self.input.current.project;
-            let former = stored.get(&route.name).copied().cloned();
+            let former = former.cloned();
             if let Some(former) = &former {
                 route.id = former.id;
                 route.created_at = former.created_at;
@@ -486,6 +491,25 @@ impl<'a> Planner<'a> {
             }
             route.version += u64::from(former.is_some());
             self.out.routes.push(Save { former, now: route });
+        }
+    }
+
+    /// Exempts the `stored` labels of a route or silence from the rules for new ones. In an undo, the
+    /// `desired` labels are exempt.
+    fn with_stored_labels<'n, N>(
+        &self,
+        names: &'n N,
+        desired: &BTreeMap<String, String>,
+        stored: Option<BTreeMap<String, String>>,
+    ) -> WithStoredNames<'n, N> {
+        let labels = match self.input.extras.is_undo {
+            true => desired.clone(),
+            false => stored.unwrap_or_default(),
+        };
+        WithStoredNames {
+            names,
+            stored: &[],
+            labels,
         }
     }
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::name::has_labels;
 
 use super::Directory;
@@ -43,8 +44,7 @@ impl Directory {
                     first.pop_last();
                 }
             }
-            let text = |(key, value)| format!("{key}={value}");
-            first.into_iter().map(text).collect()
+            label_texts(first)
         })
     }
 

@@ -30,6 +30,10 @@ impl ProjectFleet<'_> {
         let mut route = draft.check(&WithStoredNames {
             names: &*self.directory.read(),
             stored: former.as_ref().map_or(&[], |former| &former.monitors),
+            labels: former
+                .as_ref()
+                .map(|it| it.labels.equalities())
+                .unwrap_or_default(),
         })?;
         let named = self
             .directory

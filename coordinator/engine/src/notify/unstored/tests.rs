@@ -36,7 +36,7 @@ impl Fixture {
             id: RouteId::from_bytes([1; 16]),
             name: Name::parse("system").unwrap(),
             severity: Vec::new(),
-            labels: [].into(),
+            labels: Default::default(),
             monitors: Vec::new(),
             events: vec!["system".to_owned()],
             scopes: Vec::new(),

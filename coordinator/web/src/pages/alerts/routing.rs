@@ -143,13 +143,9 @@ fn unrouted_names(directory: &Resources, routing: &Routing) -> (Vec<String>, usi
 }
 
 fn row(route: &Route, routing: &Routing, directory: &Resources) -> Row {
-    let labels = route
-        .labels
-        .iter()
-        .map(|(key, value)| format!("{key}={value}"));
     let matchers = [
         ("", list(&route.severity)),
-        ("", labels.collect::<Vec<_>>().join(", ")),
+        ("", list(&Vec::from_iter(route.labels.iter()))),
         ("", list(&route.monitors)),
         (
             "removed: ",

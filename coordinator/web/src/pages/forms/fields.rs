@@ -483,7 +483,7 @@ impl<M: Default + 'static> Form<M> {
             for error in leaf.key.read(&texts, &mut message) {
                 let remedy = match widget {
                     Widget::Steps => "enter a delay such as 15m and the channels to notify",
-                    _ => error.remedy,
+                    _ => error.remedy.as_str(),
                 };
                 problems.add(&leaf.path, error.message, remedy);
             }
@@ -843,6 +843,7 @@ impl Widget {
             ValueType::Names(_)
             | ValueType::Texts(_)
             | ValueType::Labels(_)
+            | ValueType::Matchers(_)
             | ValueType::RequestHeaders(_)
             | ValueType::Pairs(_)
             | ValueType::Secrets(_)

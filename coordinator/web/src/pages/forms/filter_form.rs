@@ -7,8 +7,9 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use vigilmon_api::api::{Resources, Viewer};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::text::excerpt;
 use vigilmon_common::time::Time;
-use vigilmon_common::zones;
+use vigilmon_common::{matcher, zones};
 
 use super::fields::{sentences, watched_names};
 
@@ -30,26 +31,23 @@ pub(crate) fn date_at(time: Time, zone: &TimeZone) -> Date {
     zone.to_datetime(time).date()
 }
 
-/// Parses comma-separated `key=value` pairs. A comma that no `key=` follows is part of the value.
+/// Parses the label text of a filter, which may be blank.
 pub(crate) fn parse_labels(text: &str, problems: &mut Problems) -> BTreeMap<String, String> {
-    let mut pairs: Vec<String> = Vec::new();
-    for part in text.split(',').filter(|part| !part.trim().is_empty()) {
-        match pairs.last_mut() {
-            Some(last) if !part.contains('=') => last.extend([",", part]),
-            _ => pairs.push(part.to_owned()),
-        }
-    }
     let mut labels = BTreeMap::new();
-    for pair in &pairs {
-        let trimmed = pair
-            .split_once('=')
-            .map(|(key, value)| (key.trim(), value.trim()));
-        let Some((key, value)) = trimmed.filter(|(key, _)| !key.is_empty()) else {
-            let message = format!("“{}” is not a valid label", pair.trim());
-            problems.add("label", message, "use key=value, such as team=web");
-            continue;
-        };
-        let previous = labels.insert(key.to_owned(), value.to_owned());
+    if text.trim().is_empty() {
+        return labels;
+    }
+    let pairs = matcher::parse_labels(text).unwrap_or_else(|error| {
+        let message = format!(
+            "“{}” is not a valid label: {}",
+            excerpt(text.trim()),
+            error.message
+        );
+        problems.add("label", message, error.remedy);
+        Vec::new()
+    });
+    for (key, value) in pairs {
+        let previous = labels.insert(key.clone(), value.clone());
         if previous.is_some_and(|previous| previous != value) {
             let message = format!("the label “{key}” has two different values");
             problems.add("label", message, "remove one of them");
@@ -111,7 +109,7 @@ mod tests {
             .collect();
         assert_eq!(pairs, ["team=web", "zones=a,b"]);
         assert!(problems.is_empty());
-        for invalid in ["team", "=web", "team=a, team=b"] {
+        for invalid in ["team", "=web", "team=a, team=b", "team!=a"] {
             let mut problems = Problems::none();
             parse_labels(invalid, &mut problems);
             assert_eq!(problems.as_slice().len(), 1, "{invalid}");

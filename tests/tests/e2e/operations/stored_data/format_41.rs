@@ -4,6 +4,7 @@
 use reqwest::Method;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use vigilmon_tests::command_line::{fails, json, ok};
 use vigilmon_tests::up::Up;
 use vigilmon_tests::{background, wait};
 
@@ -12,6 +13,7 @@ use super::{
     unpacked,
 };
 use crate::cli::restoration::applied;
+use crate::cli::undo::{latest, undo};
 use crate::fixture::WAIT_TIMEOUT;
 
 /// Shortly after the sample's coordinator was stopped.
@@ -119,5 +121,46 @@ fn the_original_file_and_the_exports_apply_without_changes() {
             assert_eq!(applied(&cli, &text, "").out, "no changes\n", "{text}");
         }
         assert_same_settings(&expected_output(), &cli);
+    }
+}
+
+#[test]
+fn a_label_key_that_ends_in_an_exclamation_mark_matches_as_before_and_stays_editable() {
+    for directory in directory_and_backup() {
+        let up = Up::start_in(directory, &starting_at(STOPPED));
+        let cli = up.cli();
+        // As the matcher `team!=shop`, both would match a monitor without `team`.
+        let explained = json(&cli, "route explain api");
+        assert_eq!(explained["scopes"][0]["passed"][0]["route"], "not-shop");
+        assert!(!explained["silences"].to_string().contains("not-shop"));
+
+        let labels = json!({"team!": "shop"});
+        assert_eq!(
+            json(&cli, "route edit not-shop --remind 1h")["labels"],
+            labels
+        );
+        assert_eq!(
+            json(&cli, "maintenance edit not-shop --for 2h")["labels"],
+            labels
+        );
+        ok(&cli, "route edit not-shop --add-label env!=dev");
+        assert_eq!(applied(&cli, &ok(&cli, "export"), "").out, "no changes\n");
+        for change in [
+            "route edit not-shop --label team!=shop",
+            "route remove not-shop",
+        ] {
+            ok(&cli, change);
+            undo(&cli, &latest(&cli));
+        }
+        assert_eq!(json(&cli, "route show not-shop")["labels"], labels);
+        assert_eq!(
+            json(&cli, "maintenance edit not-shop --for 3h")["labels"],
+            labels
+        );
+
+        for command in ["route add new --to hook", "silence add --for 1h"] {
+            let error = fails(&cli, &format!("{command} --label \"team!\"=shop"), 1);
+            assert!(error.contains("ends in `!`"), "{error}");
+        }
     }
 }

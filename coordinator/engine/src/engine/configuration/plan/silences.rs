@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use vigilmon_common::id::SilenceId;
-use vigilmon_common::name::Name;
+use vigilmon_common::name::{Name, has_labels, is_same};
 use vigilmon_common::references::existing;
-use vigilmon_common::silence::{SILENCES_MAX, Silence, pair_with_stored};
+use vigilmon_common::silence::{SILENCES_MAX, Silence, SilenceDraft, pair_with_stored};
 
 use super::{Channels, DesiredConfiguration, Names, Planner, Save, Watched};
 
@@ -102,8 +102,13 @@ impl Planner<'_> {
             }
             for (index, draft) in drafts.iter().enumerate() {
                 let path = format!("{list}[{index}]");
+                // An entry is paired with a stored silence only after validation, and may have no name.
+                let mut stored = self.input.current.silences.iter();
+                let stored = stored.rfind(|it| is_stored_version(it, draft));
+                let labels = stored.map(|it| it.labels.clone());
+                let names = self.with_stored_labels(names, &draft.labels, labels);
                 let draft = draft.over(&self.input.current.silences);
-                match draft.check_declared(names, self.new_id(SilenceId::new), self.input.now) {
+                match draft.check_declared(&names, self.new_id(SilenceId::new), self.input.now) {
                     Ok(silence) if silence.is_named() && !seen.insert(silence.name()) => {
                         self.report_duplicate(&path, &silence.name())
                     }
@@ -175,5 +180,13 @@ fn keep_announcement(window: &mut Silence, desired: &DesiredConfiguration, store
         .find(|it| it.maintenance == window.maintenance);
     if let Some(former) = former.filter(|_| is_unset) {
         window.announcement.clone_from(&former.announcement);
+    }
+}
+
+/// Whether a silence has the name of an entry. An entry without a name is identified by its labels.
+fn is_stored_version(stored: &Silence, draft: &SilenceDraft) -> bool {
+    match draft.maintenance.as_ref().or(draft.name.as_ref()) {
+        Some(name) => is_same(&stored.name(), name.trim()),
+        None => has_labels(&stored.labels, &draft.labels),
     }
 }

@@ -29,7 +29,7 @@ static LAYOUT: Layout = Layout {
                 field_layout("severity", "Severities").hint("Select none to match all severities."),
                 field_layout("labels", "Labels")
                     .label_selector()
-                    .hint("Match only monitors, heartbeats and incoming alerts with these labels. One key=value pair per line. All incoming alerts have incoming=true."),
+                    .hint("One matcher per line: key=value, key!=value, key=~regex or key!~regex. All must match. A missing label also matches key!=value. All incoming alerts have incoming=true."),
                 field_layout("to", "Channels").channels().hint("These channels are notified immediately."),
             ],
         },
@@ -154,11 +154,12 @@ async fn handle_form(form_request: FormRequest<'_, v1::Route>, values: FormValue
     if name.is_empty() && form_request.edited_id().is_none() {
         name = proposed_name(form_request.ctx, &route);
     }
-    let named = v1::Route {
+    let mut named = v1::Route {
         name,
         etag: version(&values).to_string(),
         ..route.clone()
     };
+    named.make_matchers_explicit();
     let (ctx, named) = (form_request.ctx, Some(named));
     let saved = if let Some(r#ref) = form_request.edited_id() {
         let request = request!(UpdateRouteRequest {

@@ -73,6 +73,7 @@ fn sample<M>(key: &Key<M>) -> Vec<&'static str> {
         ValueType::Names(_) => vec![ID, "another"],
         ValueType::Regions(_) => vec!["eu-west", "gone"],
         ValueType::Labels(_) => vec!["a=b = c", "team=data"],
+        ValueType::Matchers(_) => vec!["env!~dev|test", "team=data"],
         ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
             vec!["Accept: */*", "Authorization: …"]
         }

@@ -65,6 +65,9 @@ pub(super) fn copy_stored<M: 'static>(key: &Key<M>, stored: &M, message: &mut M)
         | ValueType::Events(field) => copy(field, stored, message),
         ValueType::Words(_, field) => copy(field, stored, message),
         ValueType::Labels(field) => copy(field, stored, message),
+        ValueType::Matchers(fields) => {
+            copy(&fields.labels, stored, message) && copy(&fields.others, stored, message)
+        }
         ValueType::HttpSteps(field) => copy(field, stored, message),
         ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
             copy(field, stored, message)
