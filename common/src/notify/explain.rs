@@ -4,15 +4,18 @@
 //! It uses the same matching as real notifications ([`crate::notify::matching`]), so the two cannot
 //! disagree.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use vigilmon_model::id::{ChannelId, RouteId};
+use serde_json::json;
+use vigilmon_model::id::{ChannelId, ProjectId, RouteId};
 use vigilmon_model::matcher::Matcher;
 use vigilmon_model::monitor::{Kind, Monitor, MonitorSpec, Severity};
+use vigilmon_model::time::Time;
 
 use crate::heartbeat::Heartbeat;
 use crate::incident::{Incident, Scope};
+use crate::incoming::{Alert, Request};
 use crate::notify::channel::{Route, event};
 use crate::notify::matching::{
     About, Case, Mismatch, SelectionRule, asks_for, joined, mismatches, picks,
@@ -170,6 +173,21 @@ pub fn explain_heartbeat(heartbeat: &Heartbeat, routing: &Routing) -> Vec<Explan
     vec![of_case(&case, &spec.notify, routing)]
 }
 
+/// The alert that a sender's `labels` would open, and its routing.
+#[must_use]
+pub fn explain_alert(labels: &BTreeMap<String, String>, routing: &Routing) -> (Alert, Explanation) {
+    let body = json!({ "alerts": [{ "labels": labels }] });
+    let request = Request::parse(&body, ProjectId::DEFAULT, Time::EPOCH);
+    let alert = request.and_then(|mut it| it.alerts.pop());
+    let alert = alert.expect("the request has one alert");
+    let explanation = of_case(
+        &Case::alert(&alert.facts.labels, alert.severity),
+        &[],
+        routing,
+    );
+    (alert, explanation)
+}
+
 /// Explains one incident by the current routes. `notify` is its monitor's own list.
 #[must_use]
 pub fn explain_incident(
@@ -317,10 +335,13 @@ fn describe_mismatch(route: &Route, case: &Case<'_>, mismatch: Mismatch<'_>) -> 
         Mismatch::Label(required) => {
             let key = &required.key;
             let has = match case.about {
-                About::Monitor { labels, .. } => match labels.get(key) {
-                    Some(value) => format!("the monitor has {}", Matcher::equal(key, value)),
-                    None => format!("the monitor has no {key} label"),
-                },
+                About::Monitor { name, labels } => {
+                    let noun = if name.is_empty() { "alert" } else { "monitor" };
+                    match labels.get(key) {
+                        Some(value) => format!("the {noun} has {}", Matcher::equal(key, value)),
+                        None => format!("the {noun} has no {key} label"),
+                    }
+                }
                 About::System => "system incidents have no labels".to_owned(),
             };
             ("label", format!("requires {required}, but {has}"))

@@ -39,7 +39,7 @@ pub struct Case<'a> {
 
 #[derive(Clone, Copy, Debug)]
 pub enum About<'a> {
-    /// A monitor or heartbeat.
+    /// A monitor or heartbeat, or an incoming alert if the name is empty.
     Monitor {
         name: &'a str,
         labels: &'a BTreeMap<String, String>,
@@ -61,6 +61,17 @@ impl<'a> Case<'a> {
             severity,
             scope: Scope::Global,
             about: About::Monitor { name, labels },
+            warning: None,
+        }
+    }
+
+    /// An incoming alert. It has no name, so it matches no list of monitors.
+    #[must_use]
+    pub const fn alert(labels: &'a BTreeMap<String, String>, severity: Severity) -> Self {
+        Self {
+            severity,
+            scope: Scope::Global,
+            about: About::Monitor { name: "", labels },
             warning: None,
         }
     }
@@ -267,7 +278,8 @@ impl Routing {
     }
 }
 
-fn silence_matches(silence: &Silence, case: &Case<'_>) -> bool {
+#[must_use]
+pub fn silence_matches(silence: &Silence, case: &Case<'_>) -> bool {
     matches!(case.about, About::Monitor { labels, .. } if has_labels(labels, &silence.labels))
         && shared_mismatches(&silence.severity, &silence.monitors, case)
             .next()

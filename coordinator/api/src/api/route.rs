@@ -1,10 +1,14 @@
-//! The API methods that manage routes and explain the routing of a monitor or heartbeat.
+//! The API methods that manage routes and explain the routing of a monitor, heartbeat or alert.
+
+use std::collections::BTreeMap;
 
 use vigilmon_common::id::RouteId;
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::explain::{self, Explanation};
 use vigilmon_common::notify::gaps::{Gaps, filtered_webhooks_warning};
+use vigilmon_common::notify::hold::Reason;
+use vigilmon_common::notify::matching::{Case, silence_matches, silenced};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::Problems;
@@ -15,7 +19,7 @@ use vigilmon_proto::v1;
 
 use super::holds::Holds;
 use super::warnings::{new_gaps, unrouted_since};
-use super::{Editor, Object, Result, Viewer, dependency, error, etag, names, page};
+use super::{Editor, Object, Result, Viewer, dependency, error, etag, names, page, silence};
 
 /// The route that an update replaces, and its expected version.
 type Replaces = (RouteId, Option<u64>);
@@ -91,6 +95,22 @@ pub(crate) async fn explain(
     request: v1::ExplainRequest,
 ) -> Result<v1::ExplainResponse> {
     let routing = ctx.effective_routing();
+    if request.monitor.is_empty() {
+        return Ok(explain_alert(
+            ctx,
+            &request.labels.into_iter().collect(),
+            &routing,
+        ));
+    }
+    let mut problems = Problems::none();
+    if !request.labels.is_empty() {
+        problems.add(
+            "labels",
+            "cannot be combined with a monitor",
+            "specify only one of them",
+        );
+    }
+    problems.or(())?;
     let (name, explanations, warnings) = explanations(ctx, &request.monitor, &routing)?;
     let holds = Holds::of(ctx, &request.monitor);
     let with_holds = |one: &Explanation| {
@@ -110,7 +130,32 @@ pub(crate) async fn explain(
         warnings: to_wire(&warnings),
         ancestors: dependency::ancestors(ctx, &request.monitor),
         down_ancestors: dependency::current_outages(ctx, &request.monitor),
+        alert_silences: Vec::new(),
     })
+}
+
+fn explain_alert(
+    ctx: &Viewer,
+    labels: &BTreeMap<String, String>,
+    routing: &Routing,
+) -> v1::ExplainResponse {
+    let (alert, explanation) = explain::explain_alert(labels, routing);
+    let (case, now) = (Case::alert(&alert.facts.labels, alert.severity), ctx.now());
+    let mut wire = explanation_to_wire(&explanation, routing);
+    for (wire, notified) in wire.heard.iter_mut().zip(&explanation.heard) {
+        let active = silenced(&case, Some(notified.channel), routing, now);
+        wire.held = active
+            .map(|it| Reason::Silence(it).to_string())
+            .unwrap_or_default();
+    }
+    let silences = routing.silences.iter();
+    let silences = silences.filter(|it| !it.is_over(now) && silence_matches(it, &case));
+    v1::ExplainResponse {
+        monitor: alert.facts.name.clone(),
+        explanations: vec![wire],
+        alert_silences: silences.map(|it| silence::to_wire(ctx, it)).collect(),
+        ..v1::ExplainResponse::default()
+    }
 }
 
 /// The name of a monitor or heartbeat, and the routing of its incidents and of its warnings.

@@ -109,7 +109,7 @@ fn saved_to_wire(ctx: &Viewer, saved: &Silence, before: &Routing) -> v1::Silence
     }
 }
 
-fn to_wire(ctx: &Viewer, silence: &Silence) -> v1::Silence {
+pub(super) fn to_wire(ctx: &Viewer, silence: &Silence) -> v1::Silence {
     let missing_monitors = ctx.directory().missing_monitors(&silence.monitors);
     v1::Silence {
         missing_monitors,

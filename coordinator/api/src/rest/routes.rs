@@ -112,7 +112,7 @@ pub(super) static ROUTES: &[Route] = {
     route(Get,    "/monitors/{ref}/response-times", "ResultService/GetResponseTimes", "getResponseTimes").ref_field("monitor"),
     route(Get,    "/monitors/{ref}/policy-simulation", "ResultService/SimulatePolicy", "simulatePolicy").ref_field("monitor"),
     route(Get,    "/monitors/{ref}/incidents", "IncidentService/ListIncidents", "listMonitorIncidents").ref_field("monitor").without(&["skip"]),
-    route(Get,    "/monitors/{ref}/routing", "RouteService/Explain", "explainMonitorRouting").ref_field("monitor"),
+    route(Get,    "/monitors/{ref}/routing", "RouteService/Explain", "explainMonitorRouting").ref_field("monitor").without(&["labels"]),
     route(Post,   "/checks", "MonitorService/Check", "runCheck").without(&["ref"]).output(Collected),
     route(Get,    "/uptime", "ResultService/GetUptime", "getUptime").output(List),
 
@@ -125,7 +125,7 @@ pub(super) static ROUTES: &[Route] = {
     route(Post,   "/heartbeats/{ref}/resume", "HeartbeatService/Resume", "resumeHeartbeat"),
     route(Post,   "/heartbeats/{ref}/rotate", "HeartbeatService/RotateToken", "rotatePingUrl"),
     route(Get,    "/heartbeats/{ref}/incidents", "IncidentService/ListIncidents", "listHeartbeatIncidents").ref_field("monitor").without(&["skip"]),
-    route(Get,    "/heartbeats/{ref}/routing", "RouteService/Explain", "explainHeartbeatRouting").ref_field("monitor"),
+    route(Get,    "/heartbeats/{ref}/routing", "RouteService/Explain", "explainHeartbeatRouting").ref_field("monitor").without(&["labels"]),
     route(Get,    "/heartbeats/{ref}/ping-url", "HeartbeatService/GetPingUrl", "getPingUrl"),
     route(Get,    "/heartbeats/{ref}/pings", "HeartbeatService/ListPings", "listPings"),
     route(Get,    "/heartbeats/{ref}/pings/{number}/body", "HeartbeatService/GetPingBody", "getPingBody"),
@@ -160,6 +160,7 @@ pub(super) static ROUTES: &[Route] = {
     route(Get,    "/routes/{ref}", "RouteService/GetRoute", "getRoute"),
     route(Patch,  "/routes/{ref}", "RouteService/UpdateRoute", "updateRoute"),
     route(Delete, "/routes/{ref}", "RouteService/DeleteRoute", "deleteRoute"),
+    route(Get,    "/routing", "RouteService/Explain", "explainAlertRouting").without(&["monitor"]),
 
     route(Get,    "/objectives", "ObjectiveService/ListObjectives", "listObjectives"),
     route(Post,   "/objectives", "ObjectiveService/CreateObjective", "createObjective"),

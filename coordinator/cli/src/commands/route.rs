@@ -43,13 +43,16 @@ pub(crate) enum RouteCommand {
     Edit(EditArgs),
     /// Remove a route
     Remove(Named),
-    /// Explain which channels are notified for a monitor, and why
+    /// Explain which channels are notified for a monitor or an incoming alert, and why
+    #[command(after_help = "Examples:\n  \
+        vigilmon route explain api\n  \
+        vigilmon route explain --label 'team=db, severity=page'")]
     Explain(ExplainArgs),
     /// Send a test notification to every channel of a monitor
     ///
     /// Tests every channel that would be notified, including those in escalation steps. Exits with
     /// status 1 if any delivery fails.
-    Test(ExplainArgs),
+    Test(TestArgs),
 }
 
 #[derive(Args, Debug)]
@@ -61,6 +64,17 @@ pub(crate) struct Named {
 #[derive(Args, Debug)]
 pub(crate) struct ExplainArgs {
     /// Name or ID of a monitor or heartbeat
+    #[arg(required_unless_present = "label", value_parser = non_empty)]
+    monitor: Option<String>,
+    /// Explain an incoming alert with this label instead (repeatable)
+    #[arg(long, value_name = "K=V", conflicts_with = "monitor")]
+    label: Vec<String>,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct TestArgs {
+    /// Name or ID of a monitor or heartbeat
+    #[arg(value_parser = non_empty)]
     monitor: String,
 }
 
@@ -130,7 +144,7 @@ pub(crate) async fn run(
             Ok(code)
         }
         RouteCommand::Test(args) => drill::run(&args.monitor, client, format).await,
-        RouteCommand::Explain(args) => explain::run(&args.monitor, client, format).await,
+        RouteCommand::Explain(args) => explain::run(args, client, format).await,
     }
 }
 

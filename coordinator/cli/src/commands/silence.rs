@@ -216,7 +216,7 @@ pub(crate) async fn run_maintenance(
 }
 
 /// The active and upcoming silences of a monitor or heartbeat.
-pub(crate) struct Silences(Vec<v1::Silence>);
+pub(crate) struct Silences(pub(crate) Vec<v1::Silence>);
 
 impl Silences {
     pub(crate) async fn of(monitor: &str, client: &Client) -> Result<Self, Failure> {

@@ -14,7 +14,7 @@ use crate::output::{self, Format};
 
 /// Returns the exit code.
 pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Result<u8, Failure> {
-    let response = super::explain::fetch(monitor, client).await?;
+    let response = super::explain::fetch(monitor, Default::default(), client).await?;
     let notified = response
         .explanations
         .iter()

@@ -1,21 +1,32 @@
-//! `vigilmon route explain MONITOR`: prints which channels are notified, and why.
+//! `vigilmon route explain`: prints which channels are notified, and why.
+
+use std::collections::HashMap;
 
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::picked_by::Picker;
 
+use super::ExplainArgs;
 use super::show::scope_word;
 use crate::client::Client;
 use crate::commands::silence::Silences;
 use crate::commands::{channel, dependencies};
 use crate::failure::{Failure, exit};
-use crate::format;
 use crate::output::{self, Format};
+use crate::{flags, format};
 
 /// Returns the exit code.
-pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Result<u8, Failure> {
-    let response = fetch(monitor, client).await?;
-    let silences = Silences::of(monitor, client).await?;
+pub(super) async fn run(
+    args: &ExplainArgs,
+    client: &Client,
+    format: Format,
+) -> Result<u8, Failure> {
+    let monitor = args.monitor.as_deref().unwrap_or_default();
+    let response = fetch(monitor, flags::labels(&args.label)?, client).await?;
+    let silences = match &args.monitor {
+        Some(monitor) => Silences::of(monitor, client).await?,
+        None => Silences(response.alert_silences.clone()),
+    };
     match format {
         Format::Table => {
             let calls = omitted_calls(&response, client).await?;
@@ -26,10 +37,15 @@ pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Resul
     Ok(exit::DONE)
 }
 
-pub(super) async fn fetch(monitor: &str, client: &Client) -> Result<v1::ExplainResponse, Failure> {
+pub(super) async fn fetch(
+    monitor: &str,
+    labels: HashMap<String, String>,
+    client: &Client,
+) -> Result<v1::ExplainResponse, Failure> {
     let request = v1::ExplainRequest {
         project: client.project.clone(),
         monitor: monitor.to_owned(),
+        labels,
     };
     Ok(client.routes().explain(request).await?.into_inner())
 }

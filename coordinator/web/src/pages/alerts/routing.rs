@@ -1,5 +1,5 @@
-//! The routing page: lists the routes, and explains which channels a monitor or heartbeat would
-//! notify.
+//! The routing page: lists the routes, and explains which channels a monitor, heartbeat or incoming
+//! alert would notify.
 
 use askama::Template;
 use axum::Form;
@@ -10,15 +10,17 @@ use vigilmon_api::api;
 use vigilmon_api::api::{Editor, Resources, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::id::ChannelId;
+use vigilmon_common::matcher::parse_labels;
 use vigilmon_common::notify::channel::Route;
-use vigilmon_common::notify::explain::{By, Explanation, SelectedChannel};
+use vigilmon_common::notify::explain::{By, Explanation, SelectedChannel, explain_alert};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{Watched, by_severity};
 use vigilmon_proto::v1;
 
 use super::silences::Silences;
 use crate::pages::components::format::event_label;
-use crate::pages::forms::fields::watched_names;
+use crate::pages::components::params::link;
+use crate::pages::forms::fields::{sentences, watched_names};
 use crate::pages::monitors::monitor::actions::ConfirmationForm;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed};
 
@@ -30,7 +32,7 @@ const SUGGESTIONS_MAX: usize = 200;
 /// The maximum number of unrouted monitors and heartbeats to list.
 const UNROUTED_MAX: usize = 10;
 
-/// Selects the monitor or heartbeat whose routing is explained.
+/// Selects what is explained: a monitor or heartbeat by name, or an alert by its labels.
 #[derive(Deserialize)]
 pub(crate) struct ExplainQuery {
     #[serde(default)]
@@ -71,7 +73,7 @@ struct RoutingPage {
     unrouted: (Vec<String>, usize),
     of: String,
     offered: Vec<String>,
-    /// An error if the monitor does not exist.
+    /// An error if the monitor does not exist, or the labels are malformed.
     explained: Option<Result<Vec<ExplanationSection>, String>>,
     down_ancestors: Vec<v1::AncestorIncident>,
 }
@@ -86,6 +88,15 @@ pub(crate) async fn page(
     let routing = ctx.effective_routing();
     let (of, explained) = match query.of.trim() {
         "" => (String::new(), None),
+        // No name contains `=`.
+        of if of.contains('=') => {
+            let sections = parse_labels(of).map(|labels| {
+                let (_, explanation) = explain_alert(&labels.into_iter().collect(), &routing);
+                vec![explanation_section(&explanation, &routing)]
+            });
+            let sections = sections.map_err(|it| sentences(&it.message, &it.remedy));
+            (of.to_owned(), Some(sections))
+        }
         of => match api::route::explanations(&ctx, of, &routing) {
             Ok((name, incidents, warnings)) => {
                 let all = incidents.iter().chain(&warnings);
@@ -124,11 +135,16 @@ pub(crate) async fn page(
     render_mode.respond(&page.frame, &page, &page.as_main())
 }
 
+/// The path that explains the routing of an alert with these labels, each formatted as label text.
+pub(crate) fn explainer_path(labels: &[String]) -> String {
+    link(LIST, &[("of", labels.join(", ").as_str())]) + "#who"
+}
+
 /// The warnings about channels and events that the routes leave out.
 pub(crate) fn gaps(ctx: &Viewer) -> Vec<String> {
     let gaps = api::route::gaps(ctx);
     gaps.problems()
-        .map(|(text, remedy)| crate::pages::forms::fields::sentences(&text, remedy))
+        .map(|(text, remedy)| sentences(&text, remedy))
         .collect()
 }
 

@@ -235,3 +235,49 @@ fn only_routes_accept_other_operators() {
     let labels = json!({"a": "~1", "b": "2,3", "c": "4", "d": "5"});
     assert_eq!(json(&cli, "heartbeat show job")["labels"], labels);
 }
+
+#[test]
+fn the_routing_of_an_alert_is_explained_before_it_fires() {
+    let (up, cli) = start();
+    ok(&cli, "route add shop --label team=shop --to shop");
+    ok(
+        &cli,
+        "route add rest --severity critical --label team!=shop,incoming=true --to platform",
+    );
+    ok(
+        &cli,
+        "silence add --for 1h --label team=db --reason migration",
+    );
+    let explain = |labels: &str| cli.json(&["route", "explain", "--label", labels]);
+    let paged = explain("team=db, severity=page");
+    let scope = &paged["scopes"][0];
+    assert_eq!(scope["severity"], "critical");
+    assert_eq!(scope["heard"][0]["channel"], "platform");
+    assert!(scope["heard"][0]["held"].is_string(), "{paged}");
+    assert_eq!(paged["silences"][0]["reason"], "migration");
+    let because = "requires team=shop, but the alert has team=db";
+    assert_eq!(scope["passed"][0]["because"][0]["text"], because);
+    let warned = explain("team=web, severity=warn");
+    assert_eq!(warned["scopes"][0]["heard"], json!([]));
+    assert_eq!(warned["silences"], json!([]));
+    for line in [
+        "route explain",
+        "route explain api --label a=b",
+        "route explain ''",
+    ] {
+        fails(&cli, line, 2);
+    }
+
+    let explained = Rest::admin(&up)
+        .get("/routing?labels=team%3Dshop")
+        .data(200);
+    assert_eq!(explained["explanations"][0]["heard"][0]["channel"], "shop");
+    let viewer = DashboardSession::sign_in(&up, "viewer");
+    for (of, expected) in [
+        ("team%3Ddb", because),
+        ("team!%3Ddb", "only routes support"),
+    ] {
+        let page = viewer.get(&format!("/alerts/routing?of={of}")).body;
+        assert!(page.contains(expected), "{page}");
+    }
+}
