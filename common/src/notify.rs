@@ -52,6 +52,7 @@ pub mod service;
 pub mod shift_gaps;
 pub mod silenced;
 pub mod steps;
+pub mod subjects;
 pub mod system;
 pub mod template;
 pub mod unheard;

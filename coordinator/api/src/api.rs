@@ -65,6 +65,7 @@ mod sign_in;
 pub mod silence;
 pub mod status_page;
 mod status_page_draft;
+pub mod subjects;
 pub mod subscriber;
 mod surroundings;
 pub mod token;

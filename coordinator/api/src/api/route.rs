@@ -19,7 +19,9 @@ use vigilmon_proto::v1;
 
 use super::holds::Holds;
 use super::warnings::{new_gaps, unrouted_since};
-use super::{Editor, Object, Result, Viewer, dependency, error, etag, names, page, silence};
+use super::{
+    Editor, Object, Result, Viewer, dependency, error, etag, names, page, silence, subjects,
+};
 
 /// The route that an update replaces, and its expected version.
 type Replaces = (RouteId, Option<u64>);
@@ -200,6 +202,7 @@ async fn save(ctx: &Editor, draft: RouteDraft, replaces: Option<Replaces>) -> Re
     let after = ctx.compact_configuration();
     let mut warnings = new_gaps(&before, &after, ctx.now());
     warnings.extend(filtered_webhooks_warning(&saved, &after.channels));
+    warnings.extend(subjects::with(ctx, |it| it.route_warning(&saved)));
     Ok(v1::Route {
         unheard: unrouted_since(ctx, &before),
         warnings,

@@ -12,7 +12,7 @@ use vigilmon_proto::convert::silence::{draft_from_wire, edit_from_wire, silence_
 use vigilmon_proto::v1;
 
 use super::warnings::with_remedies;
-use super::{Editor, Object, Result, Viewer, error};
+use super::{Editor, Object, Result, Viewer, error, subjects};
 
 pub async fn create(ctx: &Editor, request: v1::CreateSilenceRequest) -> Result<v1::Silence> {
     let before = ctx.routing();
@@ -97,13 +97,8 @@ fn shift_warnings(ctx: &Viewer, saved: &Silence, before: &Routing) -> Vec<String
 fn saved_to_wire(ctx: &Viewer, saved: &Silence, before: &Routing) -> v1::Silence {
     let warnings = shift_warnings(ctx, saved, before);
     let wire = to_wire(ctx, saved);
-    let directory = ctx.directory();
-    let matches_any = directory
-        .compact_monitors()
-        .any(|one| matches(saved, &**one))
-        || directory.heartbeats().any(|one| matches(saved, &**one));
     v1::Silence {
-        matches_nothing: !matches_any,
+        matches_nothing: subjects::with(ctx, |it| it.of_silence(saved).next().is_none()),
         warnings,
         ..wire
     }

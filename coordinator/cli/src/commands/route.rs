@@ -14,7 +14,6 @@ use crate::pages;
 
 mod drill;
 mod explain;
-mod matched;
 mod show;
 
 use show::{lines, row, summary, to_json};
@@ -165,7 +164,6 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     let code = done_with_warning(format, &text, to_json(&created), created.unheard.as_ref());
     args.flags.warn_of_empty_values();
     warn(&created.warnings);
-    matched::warn(&created, client).await;
     Ok(code)
 }
 
@@ -193,7 +191,6 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
     let code = done_with_warning(format, &text, to_json(&saved), saved.unheard.as_ref());
     notes.print();
     warn(&saved.warnings);
-    matched::warn(&saved, client).await;
     Ok(code)
 }
 

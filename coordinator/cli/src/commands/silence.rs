@@ -374,17 +374,10 @@ async fn print_saved(saved: &v1::Silence, client: &Client, format: Format) -> u8
     let has_matchers = saved.r#match.as_ref().is_some_and(|it| {
         !(it.monitors.is_empty() && it.labels.is_empty() && it.severities.is_empty())
     });
-    let is_for_incoming = saved
-        .r#match
-        .iter()
-        .any(|it| it.labels.contains_key(vigilmon_common::incoming::LABEL.0));
-    if saved.matches_nothing && has_matchers && !is_for_incoming {
+    if saved.matches_nothing && has_matchers {
         output::note(
-            "warning: no existing monitor or heartbeat matches; check --label and --severity",
+            "warning: it matches no monitor, heartbeat or recent alert; check --label and --severity",
         );
-        if saved.r#match.iter().all(|it| it.monitors.is_empty()) {
-            output::note("hint: it can still match incoming alerts");
-        }
     } else if !saved.announce.is_empty()
         && saved.end_time.is_none()
         && is_on_no_page(saved, client).await

@@ -365,8 +365,7 @@ fn a_route_that_matches_nothing_is_saved_with_a_warning() {
         let add = ["route", "add", name, "--label", label, "--to", HOOK];
         let done = fixture.cli.run(&add);
         assert_eq!(done.code, 0, "{done:#?}");
-        done.err
-            .contains(&format!("{name} does not match any existing monitor"))
+        done.err.contains(&format!("{name} matches no monitor"))
     };
     assert!(warns_of_no_match("mistyped", "team=wbe"));
     assert!(!warns_of_no_match("web", "team=web"));

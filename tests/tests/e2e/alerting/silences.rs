@@ -286,7 +286,7 @@ fn windows_are_shown_in_the_zone_of_the_viewer_and_outlive_a_restart() {
             .cli
             .run(&words("silence add --label team=none --for 1h"))
             .err
-            .contains("no existing monitor or heartbeat matches")
+            .contains("matches no monitor, heartbeat or recent alert")
     );
 }
 

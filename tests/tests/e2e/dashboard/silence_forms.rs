@@ -121,7 +121,7 @@ fn maintenance_windows_are_scheduled_in_their_time_zone() {
         .shows("Clocks change in Europe/Berlin during this window. It lasts 2h.")
         .shows("<h2>Recurring</h2>")
         .shows("Daily at 22:00 until 07:00 (Europe/Berlin)")
-        .shows("Matches no existing monitor or heartbeat.");
+        .shows("Matches no monitor, heartbeat or recent alert.");
     let duplicate = [("name", "upgrade"), ("scope", "all"), ("for", "1h")];
     visitor
         .post("/new/maintenance", &duplicate)

@@ -332,6 +332,16 @@ impl FormOptions {
         self
     }
 
+    /// Adds the most frequent label keys of incoming alerts to the labels in use.
+    pub(crate) fn with_alert_keys(mut self, keys: &[&str]) -> Self {
+        if !keys.is_empty() {
+            let keys = keys[..keys.len().min(LISTED_LABELS_MAX)].join(", ");
+            let hint = self.labels_hint.trim_end_matches('.');
+            self.labels_hint = format!("{hint}. Incoming alerts have: {keys}");
+        }
+        self
+    }
+
     pub(crate) const fn for_new_object(mut self) -> Self {
         self.is_new = true;
         self

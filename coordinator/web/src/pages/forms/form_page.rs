@@ -10,6 +10,7 @@ use vigilmon_api::api::{ApiError, Editor, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::monitor::draft::REGIONAL_AFTER_DEFAULT;
 use vigilmon_common::problem::Problems;
+use vigilmon_proto::keys::{MAINTENANCE, ROUTE, SILENCE};
 
 use super::fields::{Fields, Form, FormOptions, FormValues, OverwrittenField, Values};
 use crate::pages::components::code_spans::CodeSpans;
@@ -216,6 +217,9 @@ impl<M: Default + 'static> FormRequest<'_, M> {
         let mut lists = self.lists();
         if self.form.layout.has(Values::Watched) {
             lists = lists.with_watched(&self.ctx.resources(), values, self.edited_id().as_deref());
+        }
+        if [ROUTE.what, SILENCE.what, MAINTENANCE.what].contains(&self.form.table.what) {
+            lists = api::subjects::with(self.ctx, |it| lists.with_alert_keys(&it.alert_keys()));
         }
         let mut fields = self.form.fields(values, &lists, problems);
         let project = self.ctx.project_settings();

@@ -281,3 +281,49 @@ fn the_routing_of_an_alert_is_explained_before_it_fires() {
         assert!(page.contains(expected), "{page}");
     }
 }
+
+#[test]
+fn warnings_and_hints_take_recent_alerts_into_account() {
+    const WARNING: &str = "no monitor, heartbeat or recent alert";
+    let (up, cli) = start();
+    fire(&cli, &json!({"alertname": "DiskFull", "team": "db"}));
+    for (n, (matchers, is_warned)) in [
+        ("--label team=db", false),
+        ("--label team=db --severity warning", true),
+        ("--label incoming=true,team=bd", true),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        for command in [
+            format!("route add r{n} --to shop"),
+            "silence add --for 1h".to_owned(),
+        ] {
+            let done = cli.run(&words(&format!("{command} {matchers}")));
+            assert_eq!(
+                (done.code, done.err.contains(WARNING)),
+                (0, is_warned),
+                "{done:#?}"
+            );
+        }
+    }
+    let route = json!({"name": "rest", "matchers": ["team!~db|"], "to": ["shop"]});
+    let saved = Rest::admin(&up).post("/routes", &route).data(201);
+    assert!(saved["warnings"].to_string().contains(WARNING), "{saved}");
+
+    let editor = DashboardSession::sign_in(&up, "editor");
+    let path = "/alerts/routing/rest/edit";
+    let saved = editor.submit_form(path, &editor.get(path), &[("labels", "team=bd")]);
+    assert!(saved.body.contains(WARNING), "{}", saved.body);
+    let list = editor.get("/alerts/silences").body;
+    assert_eq!(list.matches(WARNING).count(), 2, "{list}");
+    assert!(list.contains("Matches DiskFull."), "{list}");
+    let has_keys = |path: &str| {
+        let page = editor.get(path).body;
+        page.contains("Incoming alerts have: alertname, incoming, team")
+    };
+    assert_eq!(
+        ["/new/route", "/new/silence", "/new/objective"].map(has_keys),
+        [true, true, false]
+    );
+}

@@ -1,7 +1,5 @@
 //! The list of silences and maintenance windows, and the action that ends one.
 
-use std::collections::BTreeMap;
-
 use askama::Template;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
@@ -14,10 +12,8 @@ use vigilmon_api::api;
 use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::fleet::coverage::abbreviated;
-use vigilmon_common::name::has_labels;
-use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::unheard::Watched;
+use vigilmon_common::notify::subjects::Subjects;
 use vigilmon_common::silence::{End, Schedule, Silence, Window};
 use vigilmon_common::time::Time;
 use vigilmon_common::zones;
@@ -119,7 +115,7 @@ struct Row {
     creator: String,
     /// The notifications that it holds.
     scope: String,
-    /// The monitors and heartbeats that it matches now, abbreviated.
+    /// The monitors, heartbeats and recent alerts that it matches, abbreviated.
     matches: String,
     /// Whether `scope` does not already list them.
     lists_matches: bool,
@@ -132,13 +128,13 @@ struct Row {
 }
 
 impl Row {
-    fn of(entry: &Entry<'_>, routing: &Routing, watched: &WatchedByName<'_>) -> Self {
+    fn of(entry: &Entry<'_>, routing: &Routing, subjects: &Subjects<'_>) -> Self {
         let Entry {
             silence, window, ..
         } = *entry;
         let matches = match entry.phase {
             Phase::Ended => Vec::new(),
-            Phase::Active | Phase::Upcoming | Phase::Recurring => matching(silence, watched),
+            Phase::Active | Phase::Upcoming | Phase::Recurring => matching(silence, subjects),
         };
         Self {
             id: silence.id.to_string(),
@@ -160,27 +156,12 @@ impl Row {
     }
 }
 
-type WatchedByName<'a> = BTreeMap<&'a str, Watched<'a>>;
-
-/// The names of the monitors and heartbeats that a silence matches. A silence without names and labels
-/// does not list them, so the first one is enough.
-fn matching<'a>(silence: &Silence, watched: &WatchedByName<'a>) -> Vec<&'a str> {
-    // `concerns` is slow for a mismatch, because it collects the differences.
-    let matched = |one: &Watched<'a>| {
-        let is_match = has_labels(one.labels, &silence.labels)
-            && concerns(silence, one.name, one.labels, one.severity);
-        is_match.then_some(one.name.as_str())
-    };
-    if !silence.monitors.is_empty() {
-        let named = silence.monitors.iter();
-        named
-            .filter_map(|name| matched(watched.get(name.as_str())?))
-            .collect()
-    } else if silence.labels.is_empty() {
-        watched.values().find_map(matched).into_iter().collect()
-    } else {
-        watched.values().filter_map(matched).collect()
-    }
+/// The names of what a silence matches. A silence without names and labels does not list them, so the
+/// first one is enough.
+fn matching<'a>(silence: &Silence, subjects: &Subjects<'a>) -> Vec<&'a str> {
+    let is_listed = !silence.monitors.is_empty() || !silence.labels.is_empty();
+    let limit = if is_listed { usize::MAX } else { 1 };
+    subjects.of_silence(silence).take(limit).collect()
 }
 
 /// The name of a silence, or else its reason, or else what it matches.
@@ -265,24 +246,17 @@ pub(crate) async fn page(
     let current = entries.partition_point(|entry| entry.phase != Phase::Ended);
     entries.truncate(current + ENDED_MAX);
     let shown = list::Window::new(params.page(), LONG_PAGE, entries.len());
-    let sections: Vec<Section> = {
-        let directory = ctx.resources();
-        let monitors = directory.monitors().map(|one| Watched::from(&**one));
-        let heartbeats = directory.heartbeats().map(|one| Watched::from(&**one));
-        let watched = monitors
-            .chain(heartbeats)
-            .map(|one| (one.name.as_str(), one));
-        let watched: WatchedByName<'_> = watched.collect();
+    let sections: Vec<Section> = api::subjects::with(&ctx, |subjects| {
         let section = |entries: &[Entry<'_>]| Section {
             phase: entries[0].phase,
             rows: entries
                 .iter()
-                .map(|one| Row::of(one, &routing, &watched))
+                .map(|one| Row::of(one, &routing, subjects))
                 .collect(),
         };
         let phases = shown.select(&entries).chunk_by(|a, b| a.phase == b.phase);
         phases.map(section).collect()
-    };
+    });
     let page = SilencesPage {
         frame,
         has_current: current > 0,

@@ -1,0 +1,16 @@
+//! Provides the monitors, heartbeats and recent alerts that routes and silences can match.
+
+use vigilmon_common::notify::subjects::Subjects;
+use vigilmon_common::notify::unheard::Watched;
+
+use super::Viewer;
+
+/// Calls `read` while the directory is locked. Recent alerts are those in the incident cache.
+pub fn with<T>(ctx: &Viewer, read: impl FnOnce(&Subjects<'_>) -> T) -> T {
+    let incidents = ctx.incidents(false);
+    let directory = ctx.directory();
+    let monitors = directory.compact_monitors().map(|it| Watched::from(&**it));
+    let heartbeats = directory.heartbeats().map(|it| Watched::from(&**it));
+    let incidents = incidents.iter().map(|it| &**it);
+    read(&Subjects::new(monitors.chain(heartbeats), incidents))
+}
