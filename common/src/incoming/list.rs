@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::RULE_LABEL;
+use super::request::{NAME_MAX, line};
 use crate::incident::MonitorFacts;
 
 /// One subject, or all alerts of one rule.
@@ -34,7 +35,7 @@ impl ListEntry {
             let position = rule.map_or(end, |it| *positions.entry(it).or_insert(end));
             if let (Some(entry), Some(rule)) = (entries.get_mut(position), rule) {
                 entry.count += 1;
-                entry.name = format!("{rule} ({} alerts)", entry.count);
+                entry.name = format!("{} ({} alerts)", line(rule, NAME_MAX), entry.count);
             } else {
                 entries.push(Self { name, count: 1 });
             }

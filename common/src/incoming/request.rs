@@ -23,7 +23,7 @@ pub const LABEL: (&str, &str) = ("incoming", "true");
 /// The label with the name of an alert's rule.
 pub const RULE_LABEL: &str = "alertname";
 
-const NAME_MAX: usize = 100;
+pub(super) const NAME_MAX: usize = 100;
 /// The labels that identify what failed, in order of preference. `pod` is late, because it is often the
 /// exporter's.
 const RESOURCE_LABELS: [&str; 13] = [
@@ -261,7 +261,7 @@ fn text(value: &Value) -> Option<Cow<'_, str>> {
     }
 }
 
-fn line(text: &str, max: usize) -> String {
+pub(super) fn line(text: &str, max: usize) -> String {
     cleaned(text, max, |_| false)
 }
 
