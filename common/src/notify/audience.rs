@@ -117,7 +117,7 @@ fn routes(spec: &CompactSpec, routing: &Routing) -> impl Iterator<Item = RouteId
     let escalates = |route: &&Route| {
         (!route.then.is_empty() || route.remind.is_some())
             && asks_for(&route.events, event::OPENED)
-            && mismatches(route, &case(spec)).is_empty()
+            && mismatches(route, &case(spec)).next().is_none()
     };
     routing.routes.values().filter(escalates).map(|it| it.id)
 }

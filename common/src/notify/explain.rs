@@ -210,7 +210,6 @@ fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanat
     routes.sort_by(|a, b| a.name.cmp(&b.name));
     let unmatched = routes.into_iter().filter_map(|route| {
         let because: Vec<Because> = mismatches(route, case)
-            .into_iter()
             .map(|mismatch| describe_mismatch(route, case, mismatch))
             .collect();
         (!because.is_empty()).then_some(Passed {

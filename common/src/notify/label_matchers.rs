@@ -36,6 +36,11 @@ impl Condition {
         Ok(Self { matcher, pattern })
     }
 
+    pub(super) fn holds_for(&self, labels: &BTreeMap<String, String>) -> bool {
+        let value = labels.get(&self.matcher.key).map(|it| LabelValue::new(it));
+        self.holds(value.as_ref())
+    }
+
     /// Whether it holds for this value of its label. `None` is a missing label.
     pub(super) fn holds(&self, value: Option<&LabelValue<'_>>) -> bool {
         let is_match = |value: &LabelValue<'_>| match &self.pattern {
@@ -139,16 +144,9 @@ impl LabelMatchers {
         &self.0
     }
 
-    /// The matchers that `labels` do not satisfy.
-    pub(super) fn failed<'a>(
-        &'a self,
-        labels: &BTreeMap<String, String>,
-    ) -> impl Iterator<Item = &'a Matcher> {
-        let failed = self.0.iter().filter(|it| {
-            let value = labels.get(&it.matcher.key).map(|it| LabelValue::new(it));
-            !it.holds(value.as_ref())
-        });
-        failed.map(|it| &it.matcher)
+    /// Whether `labels` satisfy all matchers.
+    pub(super) fn hold_for(&self, labels: &BTreeMap<String, String>) -> bool {
+        self.0.iter().all(|it| it.holds_for(labels))
     }
 
     /// The field `labels` of the API and the store.
@@ -178,7 +176,11 @@ fn parse(
     for text in texts.iter().filter(|text| !text.is_empty()) {
         match Matcher::parse_list(text) {
             Ok(parsed) => matchers.extend(parsed),
-            Err(error) => problems.add(FIELD, error.message, error.remedy),
+            Err(error) => {
+                // The number of texts is not limited yet.
+                problems.add(FIELD, error.message, error.remedy);
+                break;
+            }
         }
     }
     for matcher in &mut matchers {

@@ -152,10 +152,8 @@ pub struct StepPick<'a> {
     pub route: &'a Route,
 }
 
-/// The failed matchers of a route. Empty if the route matches.
-#[must_use]
-pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> Vec<Mismatch<'a>> {
-    let mut found = Vec::new();
+/// The failed matchers of a route, evaluated lazily with the labels last. Empty if the route matches.
+pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> impl Iterator<Item = Mismatch<'a>> {
     let names_system = route.events.iter().any(|e| e == event::SYSTEM);
     let fits = match case.warning {
         Some(word) => asks_for(&route.events, word),
@@ -168,20 +166,18 @@ pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> Vec<Mismatch<'a>> {
         About::Monitor { .. } if route.scopes.is_empty() => (fits, case.scope == Scope::Global),
         About::Monitor { .. } => (fits, route.scopes.contains(&case.scope)),
     };
-    if !event_fits {
-        found.push(Mismatch::Event);
-    }
-    if !scope_fits {
-        found.push(Mismatch::Scope);
-    }
-    found.extend(shared_mismatches(&route.severity, &route.monitors, case));
-    match case.about {
-        About::Monitor { labels, .. } => {
-            found.extend(route.labels.failed(labels).map(Mismatch::Label))
-        }
-        About::System => found.extend(route.labels.iter().map(Mismatch::Label)),
-    }
-    found
+    let labels = match case.about {
+        About::Monitor { labels, .. } => Some(labels),
+        About::System => None,
+    };
+    let conditions = route.labels.conditions().iter();
+    let failed = conditions.filter(move |it| !labels.is_some_and(|labels| it.holds_for(labels)));
+    let event = (!event_fits).then_some(Mismatch::Event);
+    event
+        .into_iter()
+        .chain((!scope_fits).then_some(Mismatch::Scope))
+        .chain(shared_mismatches(&route.severity, &route.monitors, case))
+        .chain(failed.map(|it| Mismatch::Label(&it.matcher)))
 }
 
 /// Evaluates the matchers that routes and silences share.
@@ -190,16 +186,16 @@ pub(super) fn shared_mismatches<'a>(
     monitors: &[Name],
     case: &Case<'_>,
 ) -> impl Iterator<Item = Mismatch<'a>> + use<'a> {
-    let severity_fits = severity.is_empty() || severity.contains(&case.severity);
-    let monitor_fits = monitors.is_empty()
+    let severity_matches = severity.is_empty() || severity.contains(&case.severity);
+    let monitor_matches = monitors.is_empty()
         || match case.about {
             About::Monitor { name, .. } => monitors.iter().any(|m| m.as_str() == name),
             About::System => false,
         };
-    let severity = (!severity_fits).then_some(Mismatch::Severity);
+    let severity = (!severity_matches).then_some(Mismatch::Severity);
     severity
         .into_iter()
-        .chain((!monitor_fits).then_some(Mismatch::Monitor))
+        .chain((!monitor_matches).then_some(Mismatch::Monitor))
 }
 
 /// An active silence.
@@ -362,7 +358,7 @@ pub fn steps<'a>(
 
 fn matching_routes<'a>(case: &Case<'_>, routing: &'a Routing) -> impl Iterator<Item = &'a Route> {
     let routes = routing.routes.values();
-    routes.filter(|route| mismatches(route, case).is_empty())
+    routes.filter(|route| mismatches(route, case).next().is_none())
 }
 
 /// Whether an event filter includes `event`. An empty filter includes everything.

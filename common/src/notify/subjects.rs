@@ -49,14 +49,14 @@ impl<'a> Subjects<'a> {
         self.matching(&silence.severity, &silence.monitors, passes)
     }
 
-    /// A warning if a route has matchers, and matches nothing. A route only for system incidents has none.
+    /// A warning if a route matches nothing. Routes without matchers or only for system incidents are exempt.
     #[must_use]
     pub fn route_warning(&self, route: &Route) -> Option<String> {
         let matches_all =
             route.labels.is_empty() && route.severity.is_empty() && route.monitors.is_empty();
         let is_system_only =
             !route.events.is_empty() && route.events.iter().all(|it| it == event::SYSTEM);
-        let passes = |labels: &Labels| route.labels.failed(labels).next().is_none();
+        let passes = |labels: &Labels| route.labels.hold_for(labels);
         let mut matching = self.matching(&route.severity, &route.monitors, passes);
         (!matches_all && !is_system_only && matching.next().is_none()).then(|| {
             let name = &route.name;
@@ -71,7 +71,7 @@ impl<'a> Subjects<'a> {
         monitors: &[Name],
         passes: impl Fn(&Labels) -> bool + Copy,
     ) -> impl Iterator<Item = &'a str> {
-        let fits = move |case: Case<'_>| {
+        let is_match = move |case: Case<'_>| {
             shared_mismatches(severity, monitors, &case)
                 .next()
                 .is_none()
@@ -83,10 +83,11 @@ impl<'a> Subjects<'a> {
         let all = monitors.is_empty().then(|| self.watched.values());
         let watched = named.chain(all.into_iter().flatten()).filter(move |it| {
             let mut severities = [it.severity, it.severity.lower()].into_iter();
-            passes(it.labels) && severities.any(|one| fits(Case::outage(it.name, it.labels, one)))
+            passes(it.labels)
+                && severities.any(|one| is_match(Case::outage(it.name, it.labels, one)))
         });
         let alerts = self.alerts.iter();
-        let alerts = alerts.filter(move |it| passes(it.1) && fits(Case::alert(it.1, it.2)));
+        let alerts = alerts.filter(move |it| passes(it.1) && is_match(Case::alert(it.1, it.2)));
         watched
             .map(|it| it.name.as_str())
             .chain(alerts.map(|it| it.0))

@@ -1,5 +1,6 @@
 //! The silences that are active now, described for `doctor` and the dashboard.
 
+use vigilmon_model::matcher::label_texts;
 use vigilmon_model::name::Name;
 use vigilmon_model::time::Time;
 
@@ -37,11 +38,7 @@ impl Silence {
             names => abbreviated(names.iter().map(Name::as_str)),
         });
         if !self.labels.is_empty() {
-            let labels = self.labels.iter();
-            let labels: Vec<_> = labels
-                .map(|(key, value)| format!("{key}={value}"))
-                .collect();
-            words.push(format!("with {}", labels.join(", ")));
+            words.push(format!("with {}", label_texts(&self.labels).join(", ")));
         }
         if !self.channels.is_empty() {
             let names = self.channels.iter().map(|id| {

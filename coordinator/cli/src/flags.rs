@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, Resettable, Str};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
+use vigilmon_common::matcher::{Matcher, parse_labels};
 use vigilmon_common::rotation::{SHIFT_PATH, parse_shift};
 use vigilmon_common::{duration, scalar};
 use vigilmon_proto::keys::text::{self as value, Unreadable};
@@ -433,7 +434,7 @@ impl<M: FromFlags> Flags<M> {
             }
             ValueType::Matchers(fields) => {
                 let read =
-                    |text: &str| value::matchers(text).map_err(invalid_flag(name, exit::USAGE));
+                    |text: &str| Matcher::parse_list(text).map_err(invalid_flag(name, exit::USAGE));
                 let lists: Option<Vec<_>> = parsed.errors.record(parse_all(&all(), read));
                 fields.set(&mut parsed.message, lists.unwrap_or_default().concat());
                 parsed
@@ -495,8 +496,11 @@ impl<M: FromFlags> ParsedFlags<M> {
 }
 
 /// Converts a parse error to a failure that identifies the flag.
-fn invalid_flag(flag: &str, code: u8) -> impl Fn(Unreadable) -> Failure {
-    move |error| Failure::new(code, format!("{flag}: {}", error.message), error.remedy)
+fn invalid_flag<E: Into<Unreadable>>(flag: &str, code: u8) -> impl Fn(E) -> Failure {
+    move |error| {
+        let Unreadable { message, remedy } = error.into();
+        Failure::new(code, format!("{flag}: {message}"), remedy)
+    }
 }
 
 fn word(flag: &str, words: &Words, text: &str) -> Result<i32, Failure> {
@@ -521,7 +525,7 @@ pub(crate) fn labels(values: &[String]) -> Result<HashMap<String, String>, Failu
     if values.iter().any(String::is_empty) {
         return Err(empty::error("--label"));
     }
-    label_map("--label", values, value::labels)
+    label_map("--label", values, |text| Ok(parse_labels(text)?))
 }
 
 /// Like [`labels`] for any flag, but skips empty strings.

@@ -340,6 +340,11 @@ fn pair_error<M>(node: &Node, key: &Key<M>) -> Option<String> {
             _ if matches!(value, ValueType::Secrets(_)) => {
                 Some("a secret has no string value; use `name: value`".to_owned())
             }
+            // YAML reads `{team!="shop"}` as a map.
+            _ if key.has_label_text() && Matcher::parse_list(&entry.key).is_ok() => Some(format!(
+                "`{}` is a key without a value; quote the whole label text, including its braces",
+                excerpt(&entry.key)
+            )),
             _ => Some(format!(
                 "`{}`: {}",
                 excerpt(&entry.key),

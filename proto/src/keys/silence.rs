@@ -20,7 +20,7 @@ macro_rules! table {
                 $name,
                 key("monitor", Names(silence!(monitors)), "Monitors and heartbeats to match, by name").also("monitors")
                     .default_text("all"),
-                key("labels", Labels(silence!(labels)), "Labels that the monitor or heartbeat must have").also("label"),
+                key("labels", Labels(silence!(labels)), "Labels that the monitor, heartbeat or incoming alert must have").also("label"),
                 key("severity", Words(&SEVERITIES, silence!(severities)), "Severities to match: critical, warning, info")
                     .default_text("all"),
                 key("channel", Names(silence!(channels)), "Channels whose notifications are held").also("channels")

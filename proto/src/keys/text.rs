@@ -47,22 +47,6 @@ pub fn word(words: &Words, text: &str) -> Result<i32, Unreadable> {
     })
 }
 
-/// Parses label text that may contain only equalities.
-///
-/// # Errors
-/// The text is malformed, or has another operator.
-pub fn labels(text: &str) -> Result<Vec<(String, String)>, Unreadable> {
-    Ok(parse_labels(text)?)
-}
-
-/// Parses label text with any operators.
-///
-/// # Errors
-/// The text is malformed.
-pub fn matchers(text: &str) -> Result<Vec<Matcher>, Unreadable> {
-    Ok(Matcher::parse_list(text)?)
-}
-
 /// Parses `name=value`. The error does not quote the text, which may be a secret.
 ///
 /// # Errors
@@ -142,7 +126,7 @@ impl<M: 'static> Key<M> {
     /// The text is malformed.
     pub fn map_entries(&self, text: &str) -> Result<Vec<(String, String)>, Unreadable> {
         if self.has_label_text() {
-            return labels(text);
+            return Ok(parse_labels(text)?);
         }
         let missing = || Unreadable::new(format!("`{text}` has no `=`"), "use key=value");
         let (key, value) = text.split_once('=').ok_or_else(missing)?;
@@ -292,7 +276,7 @@ impl<M: 'static> Key<M> {
             }
             ValueType::Labels(field) => parser.map(field, texts, self),
             ValueType::Matchers(fields) => {
-                let lists = parser.parse_each(texts, matchers);
+                let lists = parser.parse_each(texts, |text| Ok(Matcher::parse_list(text)?));
                 fields.set(parser.message, lists.concat());
             }
             ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {

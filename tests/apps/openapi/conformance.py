@@ -133,6 +133,7 @@ def create_rotation(api: Api, *operations: str) -> None:
 
 def call_remaining_operations(api: Api) -> None:
     api.call("watchEvents", cursor="oldest")
+    api.call("explainAlertRouting", labels="team=web")
     api.call("listMonitors", page=1)
     api.call("listMonitorIncidents", page=1)
     hosted = {"url": sandbox.CLOSED_PORT, "method": "GET", "expected_status_code": 204, "keyword": "ok"}

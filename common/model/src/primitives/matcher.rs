@@ -144,7 +144,7 @@ impl Matcher {
                 let remedy = format!(
                     "use `{key}!~.+` in a route to match a missing label, or `{key}=` for an empty value"
                 );
-                return Err(invalid("requires the label to exist", &remedy));
+                return Err(invalid("is ambiguous", &remedy));
             }
             (value, rest)
         } else if rest.starts_with(OPERATOR_CHARS) {

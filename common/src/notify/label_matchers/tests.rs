@@ -32,9 +32,7 @@ fn only_an_equality_distinguishes_a_missing_label_from_an_empty_one() {
         ("team=~sh.*, team!=shop", [false, true, false, false]),
     ] {
         let matchers = matchers(text);
-        let holds = subjects
-            .each_ref()
-            .map(|it| matchers.failed(it).count() == 0);
+        let holds = subjects.each_ref().map(|it| matchers.hold_for(it));
         assert_eq!(holds, expected, "{text}");
     }
 }
@@ -44,7 +42,8 @@ fn the_encoding_of_an_accent_does_not_matter() {
     for [one, other] in [["\u{e9}", "e\u{301}"], ["e\u{301}", "\u{e9}"]] {
         let matchers = matchers(&format!("a={one}, a=~{one}+, a!={one}"));
         let labels = labels(&format!("a={other}"));
-        let failed = Vec::from_iter(matchers.failed(&labels).map(|it| it.operator));
+        let failed = matchers.0.iter().filter(|it| !it.holds_for(&labels));
+        let failed = Vec::from_iter(failed.map(|it| it.matcher.operator));
         assert_eq!(failed, [Operator::NotEqual]);
     }
 }
@@ -57,7 +56,7 @@ fn a_system_incident_fails_even_a_negated_matcher() {
         ..route(1, &[1])
     };
     assert_eq!(
-        mismatches(&system, &Case::system(Severity::Critical)).len(),
+        mismatches(&system, &Case::system(Severity::Critical)).count(),
         1
     );
 }

@@ -97,20 +97,23 @@ pub(crate) async fn explain(
     request: v1::ExplainRequest,
 ) -> Result<v1::ExplainResponse> {
     let routing = ctx.effective_routing();
-    if request.monitor.is_empty() {
-        return Ok(explain_alert(
-            ctx,
-            &request.labels.into_iter().collect(),
-            &routing,
-        ));
-    }
     let mut problems = Problems::none();
-    if !request.labels.is_empty() {
-        problems.add(
+    match (request.monitor.is_empty(), request.labels.is_empty()) {
+        (true, false) => {
+            let labels = request.labels.into_iter().collect();
+            return Ok(explain_alert(ctx, &labels, &routing));
+        }
+        (false, true) => {}
+        (true, true) => problems.add(
+            "labels",
+            "is required without a monitor",
+            "specify a monitor or the labels of an alert",
+        ),
+        (false, false) => problems.add(
             "labels",
             "cannot be combined with a monitor",
             "specify only one of them",
-        );
+        ),
     }
     problems.or(())?;
     let (name, explanations, warnings) = explanations(ctx, &request.monitor, &routing)?;

@@ -5,6 +5,13 @@ use vigilmon_common::notify::unheard::Watched;
 
 use super::Viewer;
 
+/// The label keys of the recent alerts, the most frequent first.
+pub fn alert_keys(ctx: &Viewer) -> Vec<String> {
+    let incidents = ctx.incidents(false);
+    let alerts = Subjects::new(std::iter::empty(), incidents.iter().map(|it| &**it));
+    alerts.alert_keys().into_iter().map(str::to_owned).collect()
+}
+
 /// Calls `read` while the directory is locked. Recent alerts are those in the incident cache.
 pub fn with<T>(ctx: &Viewer, read: impl FnOnce(&Subjects<'_>) -> T) -> T {
     let incidents = ctx.incidents(false);

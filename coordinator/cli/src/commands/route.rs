@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use vigilmon_common::matcher::parse_labels;
 use vigilmon_proto::keys::MATCH;
 use vigilmon_proto::v1;
 
@@ -154,6 +155,8 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         name: args.name.clone(),
         ..parsed.errors.or(parsed.message)?
     };
+    let mut requested = route.matchers.iter();
+    let has_operators = requested.any(|it| parse_labels(it).is_err());
     let request = v1::CreateRouteRequest {
         project: client.project.clone(),
         route: Some(route),
@@ -164,6 +167,12 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     let code = done_with_warning(format, &text, to_json(&created), created.unheard.as_ref());
     args.flags.warn_of_empty_values();
     warn(&created.warnings);
+    if has_operators && created.matchers.is_empty() {
+        output::note(
+            "warning: the coordinator ignored the matchers with !=, =~ or !~, so the route matches more; \
+             upgrade it, and edit the route",
+        );
+    }
     Ok(code)
 }
 

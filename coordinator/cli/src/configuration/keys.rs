@@ -271,7 +271,7 @@ fn list_in<M>(node: &Node, value: &ValueType<M>) -> Option<Rc<Node>> {
 /// Why discovery does not accept this value.
 fn forbidden<M>(key: &Key<M>, node: &Node, origin: Origin<'_>) -> Option<&'static str> {
     let is_reserved = |name: &str| node.get(name).is_some();
-    if key.name == "labels" && [SOURCE_LABEL, OBJECT_LABEL].into_iter().any(is_reserved) {
+    if key.has_label_text() && [SOURCE_LABEL, OBJECT_LABEL].into_iter().any(is_reserved) {
         return Some("the labels `discovery` and `discovery_object` are reserved");
     }
     match (origin, &key.value) {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use clap::{Arg, ArgAction};
 use vigilmon_common::duration;
-use vigilmon_common::matcher::{Matcher, Operator};
+use vigilmon_common::matcher::{Matcher, Operator, parse_labels};
 use vigilmon_common::name::is_same;
 use vigilmon_common::shell::shell_word;
 use vigilmon_common::status_page::EntryParts;
@@ -172,16 +172,19 @@ impl<M: FromFlags> Flags<M> {
 /// Converts the value of `--add-X` to entries in the form that the API returns.
 fn parse_entry<M: FromFlags>(key: &Key<M>, flag: &str, text: &str) -> Result<Vec<String>, Failure> {
     match key.value {
-        ValueType::Labels(_) | ValueType::Matchers(_) => {
-            if matches!(key.value, ValueType::Labels(_)) {
-                key.map_entries(text)
-                    .map_err(invalid_flag(flag, exit::USAGE))?;
-            }
-            if !key.has_label_text() {
-                return Ok(vec![text.to_owned()]);
-            }
-            let matchers = value::matchers(text).map_err(invalid_flag(flag, exit::USAGE))?;
+        ValueType::Matchers(_) => {
+            let matchers = Matcher::parse_list(text).map_err(invalid_flag(flag, exit::USAGE))?;
             Ok(matchers.iter().map(Matcher::to_string).collect())
+        }
+        ValueType::Labels(_) if key.has_label_text() => {
+            let labels = parse_labels(text).map_err(invalid_flag(flag, exit::USAGE))?;
+            let text = |(key, value): (String, String)| Matcher::equal(key, value).to_string();
+            Ok(labels.into_iter().map(text).collect())
+        }
+        ValueType::Labels(_) => {
+            key.map_entries(text)
+                .map_err(invalid_flag(flag, exit::USAGE))?;
+            Ok(vec![text.to_owned()])
         }
         ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
             let header = header(flag, text)?;

@@ -301,6 +301,15 @@ async fn escalation_steps_are_validated_and_keep_their_channels_in_use() {
     let rejected = channels.delete_channel(in_use).await.unwrap_err();
     assert!(rejected.message().contains("route `all`"), "{rejected}");
 
+    let both = v1::ExplainRequest {
+        monitor: "nothing".to_owned(),
+        labels: [("team".to_owned(), "db".to_owned())].into(),
+        ..Default::default()
+    };
+    for request in [both, v1::ExplainRequest::default()] {
+        let rejected = routes.explain(request).await.unwrap_err();
+        assert_eq!(rejected.code(), Code::InvalidArgument);
+    }
     let unknown = v1::ExplainRequest {
         monitor: "nothing".to_owned(),
         ..Default::default()

@@ -114,6 +114,28 @@ async fn an_export_of_several_parts_has_every_monitor_once() {
 }
 
 #[tokio::test]
+async fn an_apply_without_matchers_keeps_them_unless_it_replaces() {
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
+    let mut configuration = full_configuration();
+    configuration.routes[0].matchers = vec!["team!=shop".to_owned()];
+    client.apply(apply(configuration)).await.unwrap();
+    for (replace, expected) in [(false, "team!=shop"), (true, "")] {
+        let mut configuration = full_configuration();
+        configuration.routes[0].events = vec!["opened".to_owned()];
+        let request = v1::ApplyRequest {
+            replace,
+            ..apply(configuration)
+        };
+        client.apply(request).await.unwrap();
+        let route = exported(&mut client).await.routes.remove(0);
+        assert_eq!(route.events, ["opened"]);
+        assert_eq!(route.matchers.concat(), expected);
+    }
+    fixture.stop().await;
+}
+
+#[tokio::test]
 async fn a_second_apply_changes_nothing() {
     let fixture = Fixture::start().await;
     let mut client = client(&fixture);

@@ -15,6 +15,7 @@ use vigilmon_common::heartbeat::{
     BODIES_KEPT, Heartbeat, HeartbeatStatus, OpenRun, PINGS_KEPT, Ping, RUNS_MAX, View, marks,
     snippets,
 };
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::objective::Relabeling;
 use vigilmon_common::time::Time;
 
@@ -222,7 +223,6 @@ fn build_page(
         data.lists_all || !pings::is_redundant_start(ping, &data.pings, &marks)
     });
     let rows = rows.map(|((ping, mark), body)| PingRow::of(ping, mark, body.as_ref()));
-    let labels = spec.labels.iter().map(|(k, v)| format!("{k}={v}"));
     HeartbeatPage {
         frame,
         silences: Silences::default(),
@@ -254,7 +254,7 @@ fn build_page(
         max_run: spec.max_run.map(duration::format),
         post_only: spec.post_only,
         severity: spec.severity.as_str(),
-        labels: labels.collect(),
+        labels: label_texts(&spec.labels),
         annotations: spec.annotations.clone(),
         dependencies: Dependencies::default(),
         departures: Vec::new(),

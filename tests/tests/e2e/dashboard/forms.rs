@@ -310,7 +310,11 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
         ("severity", "critical"),
     ];
     let saved = editor.submit_form("/new/route", &route, &typed);
-    assert_eq!(saved.status, 303, "{}", saved.body);
+    assert!(
+        saved.body.contains("all matches no monitor"),
+        "{}",
+        saved.body
+    );
 
     let remove = format!("{page}/remove");
     let rejected = editor.post(&remove, &[("sure", "yes")]);
@@ -559,5 +563,9 @@ fn untouched_fields_keep_their_values_and_an_untouched_form_saves_nothing() {
     assert!(editor.get("/alerts/routing").body.contains("removed: "));
     let form = "/alerts/routing/pager/edit";
     let saved = editor.submit_form(form, &editor.get(form), &[("name", "renamed")]);
-    assert_eq!(saved.status, 303, "{}", saved.body);
+    assert!(
+        saved.body.contains("renamed matches no monitor"),
+        "{}",
+        saved.body
+    );
 }

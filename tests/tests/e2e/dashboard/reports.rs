@@ -110,7 +110,7 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
     let page = visitor.get(invalid).expect(200);
     assert!(!page.body.contains("<li id=\"i-"), "{}", page.body);
     page.shows("No monitor or heartbeat is named “nope”")
-        .shows("“team” is not a valid label")
+        .shows("“team” has no =")
         .shows("“odd” is not a valid state")
         .shows("type=\"text\" value=\"2026-02-30\" aria-invalid");
     let reversed = visitor.get("/incidents?since=2026-03-02&until=2026-03-01");

@@ -87,8 +87,7 @@ pub fn check_label_selector(
             problems.add(
                 "labels",
                 format!("the label key `{}` ends in `!`", excerpt(key)),
-                "only routes support `!=`; specify it as text instead of a map entry, with a current CLI or \
-                 in the API's `matchers`",
+                "remove the `!`; only routes support `!=`, written as the text key!=value",
             );
         }
         if key.len() > LABEL_KEY_MAX {

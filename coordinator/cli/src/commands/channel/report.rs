@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use vigilmon_common::matcher::label_texts;
 use vigilmon_proto::v1;
 
 use crate::format;
@@ -26,8 +27,7 @@ pub(super) fn schedule(report: &v1::ChannelReport, zone: &str) -> String {
 
 pub(super) fn lines(report: &v1::ChannelReport) -> Vec<String> {
     let mut parts = vec![format!("{} at {}", every(report), report.at)];
-    let labels = labels(report).into_iter();
-    parts.extend(labels.map(|(key, value)| format!("{key}={value}")));
+    parts.extend(label_texts(labels(report)));
     if !report.target.is_empty() {
         parts.push(format!("target {}%", report.target));
     }

@@ -10,17 +10,18 @@ use vigilmon_api::api;
 use vigilmon_api::api::{Editor, Resources, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::id::ChannelId;
-use vigilmon_common::matcher::parse_labels;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::explain::{By, Explanation, SelectedChannel, explain_alert};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{Watched, by_severity};
+use vigilmon_common::problem::Problems;
 use vigilmon_proto::v1;
 
 use super::silences::Silences;
 use crate::pages::components::format::event_label;
 use crate::pages::components::params::link;
 use crate::pages::forms::fields::{sentences, watched_names};
+use crate::pages::forms::filter_form::{FilterErrors, parse_labels};
 use crate::pages::monitors::monitor::actions::ConfirmationForm;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed};
 
@@ -88,13 +89,15 @@ pub(crate) async fn page(
     let routing = ctx.effective_routing();
     let (of, explained) = match query.of.trim() {
         "" => (String::new(), None),
-        // No name contains `=`.
-        of if of.contains('=') => {
-            let sections = parse_labels(of).map(|labels| {
-                let (_, explanation) = explain_alert(&labels.into_iter().collect(), &routing);
+        // No name contains these characters.
+        of if of.contains(['=', '~']) => {
+            let mut problems = Problems::none();
+            let labels = parse_labels(of, &mut problems);
+            let sections = problems.or(labels).map(|labels| {
+                let (_, explanation) = explain_alert(&labels, &routing);
                 vec![explanation_section(&explanation, &routing)]
             });
-            let sections = sections.map_err(|it| sentences(&it.message, &it.remedy));
+            let sections = sections.map_err(|it| FilterErrors(it).messages().join(" "));
             (of.to_owned(), Some(sections))
         }
         of => match api::route::explanations(&ctx, of, &routing) {

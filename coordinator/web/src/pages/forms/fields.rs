@@ -333,7 +333,7 @@ impl FormOptions {
     }
 
     /// Adds the most frequent label keys of incoming alerts to the labels in use.
-    pub(crate) fn with_alert_keys(mut self, keys: &[&str]) -> Self {
+    pub(crate) fn with_alert_keys(mut self, keys: &[String]) -> Self {
         if !keys.is_empty() {
             let keys = keys[..keys.len().min(LISTED_LABELS_MAX)].join(", ");
             let hint = self.labels_hint.trim_end_matches('.');

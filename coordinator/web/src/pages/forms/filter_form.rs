@@ -7,7 +7,6 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use vigilmon_api::api::{Resources, Viewer};
 use vigilmon_common::problem::Problems;
-use vigilmon_common::text::excerpt;
 use vigilmon_common::time::Time;
 use vigilmon_common::{matcher, zones};
 
@@ -38,11 +37,8 @@ pub(crate) fn parse_labels(text: &str, problems: &mut Problems) -> BTreeMap<Stri
         return labels;
     }
     let pairs = matcher::parse_labels(text).unwrap_or_else(|error| {
-        let message = format!(
-            "“{}” is not a valid label: {}",
-            excerpt(text.trim()),
-            error.message
-        );
+        // The message is displayed without code spans.
+        let message = error.message.replacen('`', "“", 1).replacen('`', "”", 1);
         problems.add("label", message, error.remedy);
         Vec::new()
     });

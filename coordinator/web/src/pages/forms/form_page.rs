@@ -219,7 +219,7 @@ impl<M: Default + 'static> FormRequest<'_, M> {
             lists = lists.with_watched(&self.ctx.resources(), values, self.edited_id().as_deref());
         }
         if [ROUTE.what, SILENCE.what, MAINTENANCE.what].contains(&self.form.table.what) {
-            lists = api::subjects::with(self.ctx, |it| lists.with_alert_keys(&it.alert_keys()));
+            lists = lists.with_alert_keys(&api::subjects::alert_keys(self.ctx));
         }
         let mut fields = self.form.fields(values, &lists, problems);
         let project = self.ctx.project_settings();

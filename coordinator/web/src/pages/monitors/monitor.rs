@@ -13,6 +13,7 @@ use vigilmon_api::api::{RegionResult, Resources, Viewer};
 use vigilmon_common::annotations::Annotations;
 use vigilmon_common::certificate::Revocation;
 use vigilmon_common::decide::{RegionView, Status, View, detection_time, quorum_advice};
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::monitor::{Monitor, display_target};
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::unheard::unheard;
@@ -239,10 +240,6 @@ async fn build_page(
         0 => format!("{} (no eligible region)", spec.quorum),
         eligible => format!("{} ({} of {eligible})", spec.quorum, view.required),
     };
-    let labels = spec
-        .labels
-        .iter()
-        .map(|(key, value)| format!("{key}={value}"));
     let masked = spec_to_edit(spec);
     let settings = summary::settings(&masked).into_iter();
     let settings = settings.map(|(key, value)| (layout::label(key), value));
@@ -303,7 +300,7 @@ async fn build_page(
         expiry: Expiry::of(&view, now),
         revocation,
         detection: detection_time(spec, &view).map(duration::format),
-        labels: labels.collect(),
+        labels: label_texts(&spec.labels),
         uptime: uptime::figures(uptimes.get(&monitor.id), monitor.created_at, now),
         regions: regions(&view, &results, &directory, now),
         response_times,

@@ -273,10 +273,7 @@ fn the_routing_of_an_alert_is_explained_before_it_fires() {
         .data(200);
     assert_eq!(explained["explanations"][0]["heard"][0]["channel"], "shop");
     let viewer = DashboardSession::sign_in(&up, "viewer");
-    for (of, expected) in [
-        ("team%3Ddb", because),
-        ("team!%3Ddb", "only routes support"),
-    ] {
+    for (of, expected) in [("team%3Ddb", because), ("team!%3Ddb", "routes support")] {
         let page = viewer.get(&format!("/alerts/routing?of={of}")).body;
         assert!(page.contains(expected), "{page}");
     }

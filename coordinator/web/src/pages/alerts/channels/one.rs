@@ -7,6 +7,7 @@ use axum::extract::{Path, State};
 use vigilmon_api::api;
 use vigilmon_api::api::{DeliveryPlace, DeliveryRecord, Editor, Resources, Viewer, Waiting};
 use vigilmon_common::id::ChannelId;
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, StoredValue};
 use vigilmon_common::notify::default_alerts::DefaultAlerts;
 use vigilmon_common::notify::service::gotify::GOTIFY;
@@ -55,8 +56,7 @@ impl Report {
         if let Some(target) = settings.target {
             schedule += &format!(", target {target}");
         }
-        let labels = settings.labels.iter();
-        let labels: Vec<_> = labels.map(|(key, it)| format!("{key}={it}")).collect();
+        let labels = label_texts(&settings.labels);
         Self {
             schedule,
             next: HtmlTime::at(api::channel::next_report(ctx, channel, settings)),

@@ -176,9 +176,7 @@ async fn handle_form(form_request: FormRequest<'_, v1::Route>, values: FormValue
             // The list of routes shows the API's other warnings itself.
             let stored = api::route::find(ctx, &saved.id)?;
             let warning = filtered_webhooks_warning(&stored, &ctx.routing().channels);
-            // Only labels can be mistyped in this form.
-            let unmatched = (!stored.labels.is_empty())
-                .then(|| api::subjects::with(ctx, |it| it.route_warning(&stored)));
+            let unmatched = api::subjects::with(ctx, |it| it.route_warning(&stored));
             let frame = Frame::new(form_request.pages, ctx, "alerts", "Route saved");
             let (mode, path) = (&form_request.render_mode, path(saved.id));
             Ok(saved::respond(
@@ -186,7 +184,7 @@ async fn handle_form(form_request: FormRequest<'_, v1::Route>, values: FormValue
                 mode,
                 "Route saved",
                 &path,
-                warning.into_iter().chain(unmatched.flatten()).collect(),
+                warning.into_iter().chain(unmatched).collect(),
             ))
         }
         Err(error) => form_request.error_response(values, &route, error),

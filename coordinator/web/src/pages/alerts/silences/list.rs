@@ -12,6 +12,7 @@ use vigilmon_api::api;
 use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::matcher::label_texts;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::subjects::Subjects;
 use vigilmon_common::silence::{End, Schedule, Silence, Window};
@@ -161,7 +162,10 @@ impl Row {
 fn matching<'a>(silence: &Silence, subjects: &Subjects<'a>) -> Vec<&'a str> {
     let is_listed = !silence.monitors.is_empty() || !silence.labels.is_empty();
     let limit = if is_listed { usize::MAX } else { 1 };
-    subjects.of_silence(silence).take(limit).collect()
+    let mut names = Vec::from_iter(subjects.of_silence(silence).take(limit));
+    // Alerts can share a name.
+    names.dedup();
+    names
 }
 
 /// The name of a silence, or else its reason, or else what it matches.
@@ -173,11 +177,7 @@ fn heading(silence: &Silence) -> String {
         return silence.reason.clone();
     }
     let names = silence.monitors.iter().map(ToString::to_string);
-    let labels = silence
-        .labels
-        .iter()
-        .map(|(key, value)| format!("{key}={value}"));
-    let matchers: Vec<String> = names.chain(labels).collect();
+    let matchers: Vec<String> = names.chain(label_texts(&silence.labels)).collect();
     match matchers.is_empty() {
         true if silence.severity.is_empty() && silence.channels.is_empty() => {
             "Everything, including incoming alerts".to_owned()
