@@ -25,8 +25,8 @@ impl MissingChoice {
         match self {
             Self::FirstLabel => problems.add(
                 "report.only",
-                "is required for a report with labels",
-                "choose whether the channel receives only reports (true, for customers) or also \
+                "a choice is required for a report with labels",
+                "limit the channel to reports if it is a customer's (true), or let it also receive \
                  alerts about other monitors (false)",
             ),
             Self::Removal => problems.add("report.every", EXPOSURE, REMOVAL_REMEDY),

@@ -75,7 +75,8 @@ fn renamed(operation: &Operation, body: &Value, mut problem: Problem) -> Problem
         None => json_key(operation.body_message(), &problem.field),
     };
     if value_at(body, &problem.field).is_none_or(Value::is_null) {
-        if operation.route.operation_id == "updateChannel" && problem.field.contains('.') {
+        let is_in_type = problem.field.contains('.') && !problem.field.starts_with("report.");
+        if operation.route.operation_id == "updateChannel" && is_in_type {
             "is required".clone_into(&mut problem.message);
             WHOLE_CHANNEL_TYPE.clone_into(&mut problem.remedy);
         } else if problem.field == "spec.http" && body["spec"]["check"].is_object() {

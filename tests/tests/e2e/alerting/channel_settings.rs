@@ -388,7 +388,8 @@ fn a_report_with_labels_requires_a_choice_about_alerts() {
     let rejected = run("channel edit acme --add-report-label a=1", 1);
     assert!(rejected.err.contains(required), "{rejected:?}");
     let body = json!({ "report": { "labels": { "a": "1" } } });
-    assert_eq!(Rest::admin(&up).patch("/channels/acme", &body).status, 422);
+    let error = Rest::admin(&up).patch("/channels/acme", &body).error(422);
+    assert!(error.contains(required), "{error}");
     let editor = DashboardSession::sign_in(&up, "editor");
     let form = "/alerts/channels/acme/edit";
     let save = |fields: &[(&str, &str)]| editor.submit_form(form, &editor.get(form), fields);
