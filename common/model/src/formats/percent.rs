@@ -8,7 +8,7 @@ use percent_encoding::{
 use url::Url;
 
 /// The fix for an error of [`decode`].
-pub const DECODE_REMEDY: &str = "write `%` as `%25`";
+pub const DECODE_REMEDY: &str = "write `%` as `%25`, or encode the character as UTF-8";
 
 /// Encodes everything except the unreserved characters of RFC 3986.
 pub fn encode(text: &str) -> PercentEncode<'_> {

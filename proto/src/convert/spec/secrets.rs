@@ -58,7 +58,7 @@ pub(in crate::convert) fn restore(
                 problems.add(key.name, message, "enter the password too");
             }
             Restored::Missing => {
-                let message = format!("`…` is a placeholder, but {NO_STORED_VALUE}");
+                let message = format!("`keep` or `…` is a placeholder, but {NO_STORED_VALUE}");
                 problems.add(key.name, message, "enter the actual value");
             }
         }

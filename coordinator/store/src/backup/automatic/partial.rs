@@ -43,12 +43,13 @@ impl Partial {
             backups.check_key()?;
             let mut options = File::options();
             options.write(true).create(true).truncate(true).mode(0o600);
-            let directory = DirBuilder::new()
+            let cannot_create = |path: &Path| format!("cannot create {}", path.display());
+            DirBuilder::new()
                 .recursive(true)
                 .mode(0o700)
-                .create(&backups.directory);
-            let file = directory.and_then(|()| options.open(&path));
-            let file = file.with_context(|| format!("cannot create {}", path.display()))?;
+                .create(&backups.directory)
+                .with_context(|| cannot_create(&backups.directory))?;
+            let file = options.open(&path).with_context(|| cannot_create(&path))?;
             Ok(Self {
                 backups,
                 path,
