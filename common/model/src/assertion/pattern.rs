@@ -22,7 +22,7 @@ pub enum InvalidPattern {
     #[error("the regular expression is longer than {PATTERN_MAX} bytes")]
     TooLong,
     #[error(
-        "`{0}` requires too much memory; replace `\\w` with `[0-9A-Za-z_]`, or use smaller repetition counts"
+        "`{0}` requires too much memory; use smaller repetition counts, and `[0-9A-Za-z_]` instead of any `\\w`"
     )]
     TooLarge(String),
     #[error("`{0}` is not a valid regular expression: {1}")]

@@ -128,6 +128,10 @@ impl Matcher {
             match key.trim_end() {
                 "" => return Err(invalid("has no key", "use key=value")),
                 key if key.ends_with(OPERATOR_CHARS) => return Err(bad_operator()),
+                key if is_list_syntax(key) => {
+                    let remedy = "write only key=value, without a list marker or bracket, and quote a key with spaces";
+                    return Err(InvalidMatcher::new(key, "is not a valid label key", remedy));
+                }
                 key => (key.to_owned(), rest),
             }
         };
@@ -144,13 +148,23 @@ impl Matcher {
                 let remedy = format!(
                     "use `{key}!~.+` in a route to match a missing label, or `{key}=` for an empty value"
                 );
-                return Err(invalid("is ambiguous", &remedy));
+                let own = text[..text.len() - rest.len()].trim_end();
+                return Err(InvalidMatcher::new(own, "is ambiguous", remedy));
             }
             (value, rest)
         } else if rest.starts_with(OPERATOR_CHARS) {
             return Err(bad_operator());
         } else {
             let (value, rest) = rest.split_at(value_end(rest));
+            if is_likely_mistyped(value) {
+                let remedy =
+                    "separate labels with commas, and enclose a literal value in straight quotes";
+                return Err(InvalidMatcher::new(
+                    value.trim_end(),
+                    "is ambiguous as a value",
+                    remedy,
+                ));
+            }
             (value.trim_end().to_owned(), rest)
         };
         let matcher = Self {
@@ -185,6 +199,17 @@ pub fn label_texts<'a>(labels: impl IntoIterator<Item = (&'a String, &'a String)
     texts
         .map(|(key, value)| Matcher::equal(key, value).to_string())
         .collect()
+}
+
+/// Whether an unquoted key looks like part of a pasted YAML list, such as `- team`.
+fn is_list_syntax(key: &str) -> bool {
+    key.starts_with('[') || key.contains(char::is_whitespace)
+}
+
+/// Whether an unquoted value has typographic quotes, or continues with another matcher after a space.
+fn is_likely_mistyped(value: &str) -> bool {
+    let mut later_words = value.split_whitespace().skip(1);
+    value.starts_with(['“', '‘', '„']) || later_words.any(|it| key_end(it).is_some_and(|at| at > 0))
 }
 
 /// The position of the first operator, unless a comma precedes it.
@@ -229,12 +254,14 @@ impl fmt::Display for Matcher {
             && !key.is_empty()
             && !key.starts_with('{')
             && !key.contains(',')
+            && !is_list_syntax(key)
             && !key.ends_with(['!', '~'])
             && key_end(key).is_none();
         // A later matcher of a list could close a quote that follows a comma.
         let mut after_commas = value.split(',').skip(1);
         let is_plain_value = is_plain(value)
             && !value.starts_with(OPERATOR_CHARS)
+            && !is_likely_mistyped(value)
             && value_end(value) == value.len()
             && !after_commas.any(|it| it.trim_start().starts_with(QUOTES));
         let format = |text: &str, is_plain: bool| match is_plain {

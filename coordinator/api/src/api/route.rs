@@ -92,13 +92,15 @@ pub async fn delete(
     })
 }
 
-pub(crate) async fn explain(
-    ctx: &Viewer,
-    request: v1::ExplainRequest,
-) -> Result<v1::ExplainResponse> {
+pub async fn explain(ctx: &Viewer, request: v1::ExplainRequest) -> Result<v1::ExplainResponse> {
     let routing = ctx.effective_routing();
     let mut problems = Problems::none();
     match (request.monitor.is_empty(), request.labels.is_empty()) {
+        (true, false) if request.labels.keys().any(|key| key.ends_with('!')) => problems.add(
+            "labels",
+            "has a key that ends in `!`",
+            "specify the labels of one alert, as key=value",
+        ),
         (true, false) => {
             let labels = request.labels.into_iter().collect();
             return Ok(explain_alert(ctx, &labels, &routing));

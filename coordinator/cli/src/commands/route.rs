@@ -62,12 +62,13 @@ pub(crate) struct Named {
 }
 
 #[derive(Args, Debug)]
+#[group(required = true, multiple = false)]
 pub(crate) struct ExplainArgs {
     /// Name or ID of a monitor or heartbeat
-    #[arg(required_unless_present = "label", value_parser = non_empty)]
+    #[arg(value_parser = non_empty)]
     monitor: Option<String>,
     /// Explain an incoming alert with this label instead (repeatable)
-    #[arg(long, value_name = "K=V", conflicts_with = "monitor")]
+    #[arg(long, value_name = "K=V")]
     label: Vec<String>,
 }
 

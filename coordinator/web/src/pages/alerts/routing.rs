@@ -87,12 +87,14 @@ pub(crate) async fn page(
 ) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Routing");
     let routing = ctx.effective_routing();
-    let (of, explained) = match query.of.trim() {
+    let mut request = v1::ExplainRequest::default();
+    let (of, mut explained) = match query.of.trim() {
         "" => (String::new(), None),
         // No name contains these characters.
         of if of.contains(['=', '~']) => {
             let mut problems = Problems::none();
             let labels = parse_labels(of, &mut problems);
+            request.labels.extend(labels.clone());
             let sections = problems.or(labels).map(|labels| {
                 let (_, explanation) = explain_alert(&labels, &routing);
                 vec![explanation_section(&explanation, &routing)]
@@ -102,6 +104,7 @@ pub(crate) async fn page(
         }
         of => match api::route::explanations(&ctx, of, &routing) {
             Ok((name, incidents, warnings)) => {
+                request.monitor.clone_from(&name);
                 let all = incidents.iter().chain(&warnings);
                 (
                     name,
@@ -110,9 +113,19 @@ pub(crate) async fn page(
                         .collect())),
                 )
             }
-            Err(error) => (of.to_owned(), Some(Err(error.to_string()))),
+            Err(error) => {
+                let error = error.to_string();
+                let error = error.trim_end_matches('.');
+                let hint = "For an incoming alert, enter its labels, such as team=db.";
+                (of.to_owned(), Some(Err(format!("{error}. {hint}"))))
+            }
         },
     };
+    if let Some(Ok(sections)) = &mut explained
+        && let Ok(response) = api::route::explain(&ctx, request).await
+    {
+        add_holds(sections, &response);
+    }
     let mut routes: Vec<&Route> = routing.routes.values().collect();
     routes.sort_by(|a, b| a.name.cmp(&b.name));
     let silences = Silences::active(&ctx, None);
@@ -224,6 +237,18 @@ fn channels(ids: &[ChannelId], routing: &Routing) -> String {
     };
     let names: Vec<String> = ids.iter().map(name).collect();
     names.join(", ")
+}
+
+/// Adds to each recipient why its notification would be held now.
+fn add_holds(sections: &mut [ExplanationSection], response: &v1::ExplainResponse) {
+    let explanations = response.explanations.iter().chain(&response.warnings);
+    for (section, explanation) in sections.iter_mut().zip(explanations) {
+        for (row, notified) in section.recipients.iter_mut().zip(&explanation.heard) {
+            if row.channel == notified.channel && !notified.held.is_empty() {
+                row.reason.extend(["; ", notified.held.as_str()]);
+            }
+        }
+    }
 }
 
 fn explanation_section(one: &Explanation, routing: &Routing) -> ExplanationSection {

@@ -61,7 +61,9 @@ fn each_alert_notifies_either_its_team_or_the_rest() {
     ] {
         fire(&cli, &labels);
     }
-    let incidents = cli.rows(&["incident", "list"]);
+    let mut incidents = cli.rows(&["incident", "list"]);
+    // A system incident reports the alert that no route matches to every channel.
+    incidents.retain(|it| it["system"].is_null());
     let notified = |channel: &str| {
         let deliveries = json(&cli, &format!("channel deliveries {channel}")).to_string();
         let has_delivery = |it: &&Value| deliveries.contains(it["id"].as_str().unwrap());
@@ -272,8 +274,15 @@ fn the_routing_of_an_alert_is_explained_before_it_fires() {
         .get("/routing?labels=team%3Dshop")
         .data(200);
     assert_eq!(explained["explanations"][0]["heard"][0]["channel"], "shop");
+    let negated = Rest::admin(&up).get("/routing?labels=team!%3Ddb");
+    assert_eq!(negated.invalid_keys(), ["labels"]);
     let viewer = DashboardSession::sign_in(&up, "viewer");
-    for (of, expected) in [("team%3Ddb", because), ("team!%3Ddb", "routes support")] {
+    for (of, expected) in [
+        ("team%3Ddb", because),
+        ("team%3Ddb", "route rest; held"),
+        ("team!%3Ddb", "routes support"),
+        ("DiskFull", "enter its labels"),
+    ] {
         let page = viewer.get(&format!("/alerts/routing?of={of}")).body;
         assert!(page.contains(expected), "{page}");
     }

@@ -29,7 +29,7 @@ static LAYOUT: Layout = Layout {
                 field_layout("severity", "Severities").hint("Select none to match all severities."),
                 field_layout("labels", "Labels")
                     .label_selector()
-                    .hint("One matcher per line: key=value, key!=value, key=~regex or key!~regex. All must match. A missing label also matches key!=value. All incoming alerts have incoming=true."),
+                    .hint("One per line: key=value, key!=value, key=~regex or key!~regex. All incoming alerts have incoming=true."),
                 field_layout("to", "Channels").channels().hint("These channels are notified immediately."),
             ],
         },
