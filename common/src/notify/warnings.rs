@@ -140,26 +140,42 @@ pub(super) fn outage_routes<'a>(
     routes
 }
 
-/// Whether an enabled channel would receive a monitor's expiry warning, directly or as a fallback.
+/// The enabled channels that would receive a monitor's expiry warning, directly or as a fallback.
 /// Silenced and failing channels count, because their entries wait in the outbox.
-#[must_use]
-pub fn has_expiry_recipient(spec: &CompactSpec, routing: &Routing) -> bool {
-    let case = Case {
-        warning: Some(expiry_event(spec.kind.is_domain())),
-        ..Case::outage(&spec.name, &spec.labels, spec.severity.lower())
-    };
-    let receives = |id: ChannelId| {
-        let is_enabled = routing
-            .channels
-            .get(&id)
-            .is_some_and(|it| it.disabled.is_none());
-        is_enabled && routing.is_recipient(id) && !routing.skips(id, &case)
-    };
-    let mut selected = picks(&case, &spec.notify, routing);
-    selected.extend(outage_routes(&case, spec.severity, routing));
-    selected
-        .iter()
-        .any(|&(id, _)| receives(id) || routing.fallback(id).is_some_and(receives))
+#[derive(Debug)]
+pub struct ExpiryRecipients(Vec<ChannelId>);
+
+impl ExpiryRecipients {
+    #[must_use]
+    pub fn of(spec: &CompactSpec, routing: &Routing) -> Self {
+        let case = Case {
+            warning: Some(expiry_event(spec.kind.is_domain())),
+            ..Case::outage(&spec.name, &spec.labels, spec.severity.lower())
+        };
+        let receives = |id: &ChannelId| {
+            is_enabled(*id, routing) && routing.is_recipient(*id) && !routing.skips(*id, &case)
+        };
+        let mut selected = picks(&case, &spec.notify, routing);
+        selected.extend(outage_routes(&case, spec.severity, routing));
+        let with_fallbacks = selected
+            .iter()
+            .flat_map(|&(id, _)| std::iter::once(id).chain(routing.fallback(id)));
+        Self(with_fallbacks.filter(receives).collect())
+    }
+
+    /// Whether a warning to these recipients must be repeated, because none of them can deliver and the
+    /// monitor has another recipient. Forgets the removed and disabled ones, whose entries were dropped.
+    pub fn are_replaced(&mut self, spec: &CompactSpec, routing: &Routing) -> bool {
+        self.0.retain(|id| is_enabled(*id, routing));
+        let is_new = |id: &ChannelId| !self.0.contains(id);
+        self.0.iter().all(|id| routing.failing.contains(id))
+            && Self::of(spec, routing).0.iter().any(is_new)
+    }
+}
+
+fn is_enabled(id: ChannelId, routing: &Routing) -> bool {
+    let channel = routing.channels.get(&id);
+    channel.is_some_and(|it| it.disabled.is_none())
 }
 
 /// The name of a monitor's expiry warnings in a route's `event` list.
@@ -365,8 +381,8 @@ mod tests {
                 let mut monitor = http_monitor("https://api.example.com");
                 monitor.spec.notify = Vec::from_iter(notify.map(channel_id));
                 let planned = entries(&warning(EXPIRING, &[]), &monitor.spec, &routing, &mut || 1);
-                let has_recipient =
-                    has_expiry_recipient(&CompactMonitor::from(&monitor).spec, &routing);
+                let spec = CompactMonitor::from(&monitor).spec;
+                let has_recipient = !ExpiryRecipients::of(&spec, &routing).0.is_empty();
                 assert_eq!(
                     has_recipient,
                     !planned.is_empty(),
@@ -381,7 +397,8 @@ mod tests {
     #[test]
     fn an_expiry_warning_needs_an_enabled_recipient_that_does_not_skip_it() {
         let monitor = CompactMonitor::from(&http_monitor("https://api.example.com"));
-        let has_recipient = |routing: &Routing| has_expiry_recipient(&monitor.spec, routing);
+        let has_recipient =
+            |routing: &Routing| !ExpiryRecipients::of(&monitor.spec, routing).0.is_empty();
         let (first, second) = (channel_id(1), channel_id(2));
         let outages = route_with_events(1, &[1], &[event::OPENED]);
         let mut routing = routing(&[1, 2], vec![outages]);
@@ -395,6 +412,26 @@ mod tests {
             .channels
             .insert(second, service_channel(2, &PAGERDUTY));
         assert!(!has_recipient(&routing));
+    }
+
+    #[test]
+    fn an_expiry_warning_is_repeated_only_for_the_replacement_of_a_broken_recipient() {
+        let spec = CompactMonitor::from(&http_monitor("https://api.example.com")).spec;
+        let (mut alone, mut both) = (routing(&[1], Vec::new()), routing(&[1, 2], Vec::new()));
+        let mut recipients = ExpiryRecipients::of(&spec, &alone);
+        assert!(!recipients.are_replaced(&spec, &both));
+        for routing in [&mut alone, &mut both] {
+            routing.failing.insert(channel_id(1));
+        }
+        assert!(!recipients.are_replaced(&spec, &alone));
+        assert!(recipients.are_replaced(&spec, &both));
+        assert!(!ExpiryRecipients::of(&spec, &both).are_replaced(&spec, &both));
+
+        // Disabling the channel drops its entry, so the repaired channel needs another.
+        let mut disabled = routing(&[1], Vec::new());
+        disabled.channels.get_mut(&channel_id(1)).unwrap().disabled = Some("410".to_owned());
+        assert!(!recipients.are_replaced(&spec, &disabled));
+        assert!(recipients.are_replaced(&spec, &routing(&[1], Vec::new())));
     }
 
     #[test]

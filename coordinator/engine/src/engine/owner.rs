@@ -61,7 +61,7 @@ mod page_updates;
 mod reroute;
 
 use dependencies::Rechecks;
-use expiry::UnroutedExpiries;
+use expiry::ExpiryWarnings;
 pub(crate) use message::{
     AgentStatusChange, ShardMessage, agent_issues, expiring, histories, views,
 };
@@ -154,7 +154,7 @@ pub(crate) struct Owner {
     summary_requested: HashSet<AgentId>,
     quarantined: Vec<Region>,
     reroutes: Reroutes,
-    unrouted_expiries: UnroutedExpiries,
+    expiry_warnings: ExpiryWarnings,
     dependents: Dependents,
     rechecks: Rechecks,
     /// Monitors that were removed, or whose [`Verified`] state has changed.
@@ -190,7 +190,7 @@ impl Owner {
             summary_requested: HashSet::new(),
             quarantined: Vec::new(),
             reroutes: Reroutes::default(),
-            unrouted_expiries: UnroutedExpiries::default(),
+            expiry_warnings: ExpiryWarnings::default(),
             rechecks: Rechecks::default(),
             unpublished: Vec::new(),
             new_reasons: Vec::new(),
@@ -227,7 +227,7 @@ impl Owner {
             .statuses
             .put([(watched.monitor.id, watched.summary)]);
         if watched.state.has_warned_of_expiry() {
-            self.unrouted_expiries
+            self.expiry_warnings
                 .warned(&watched.monitor, &project.routing());
         }
         self.monitors.insert(watched.monitor.id, Box::new(watched));
@@ -360,7 +360,7 @@ impl Owner {
             summary_requested: _,
             quarantined: _,
             reroutes: _,
-            unrouted_expiries: _,
+            expiry_warnings: _,
             dependents: _,
             rechecks: _,
             unpublished,
@@ -503,7 +503,7 @@ impl Owner {
                         }
                         WarningAbout::CertificateExpiring { .. }
                         | WarningAbout::DomainExpiring { .. } => {
-                            self.unrouted_expiries.warned(&watched.monitor, &routing);
+                            self.expiry_warnings.warned(&watched.monitor, &routing);
                         }
                     }
                 }

@@ -1,56 +1,56 @@
-//! Repeats the expiry warnings that had no recipient, once their monitor has one.
+//! Repeats an expiry warning if none of its recipients can deliver, once its monitor has another.
 //!
-//! A monitor is tracked from such a warning or from a start, but never from a routing change. Otherwise,
-//! a rotation with a member that skips warnings would repeat the warning in every other member's shift.
+//! The recipients are those at the warning or at a start. A channel that is merely no longer selected still
+//! counts. Otherwise, a rotation would repeat the warning in every shift.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::warnings::has_expiry_recipient;
+use vigilmon_common::notify::warnings::ExpiryRecipients;
 
 use super::Owner;
 use crate::engine::pending_commit::PendingCommit;
 use crate::engine::reroutes::Reroutes;
 
-/// The monitors whose recorded expiry warnings may have reached no channel.
+/// The recipients of each monitor's latest expiry warning.
 #[derive(Default)]
-pub(super) struct UnroutedExpiries {
-    monitors: BTreeSet<MonitorId>,
+pub(super) struct ExpiryWarnings {
+    recipients: BTreeMap<MonitorId, ExpiryRecipients>,
     due: Reroutes,
 }
 
-impl UnroutedExpiries {
-    /// Tracks a monitor that has raised an expiry warning, unless `routing` has a recipient for it.
+impl ExpiryWarnings {
     pub(super) fn warned(&mut self, monitor: &CompactMonitor, routing: &Routing) {
-        if !has_expiry_recipient(&monitor.spec, routing) {
-            self.monitors.insert(monitor.id);
-        }
+        let recipients = ExpiryRecipients::of(&monitor.spec, routing);
+        self.recipients.insert(monitor.id, recipients);
     }
 
     pub(super) fn edited(&mut self, id: MonitorId) {
-        if self.monitors.contains(&id) {
+        if self.recipients.contains_key(&id) {
             self.due.add(id);
         }
     }
 
     pub(super) fn removed(&mut self, id: MonitorId) {
-        self.monitors.remove(&id);
+        self.recipients.remove(&id);
     }
 }
 
 impl Owner {
     /// Call this before the batch's results. A warning that one of them sends would otherwise be repeated.
     pub(super) fn rearm_expiry_warnings(&mut self, out: &mut PendingCommit) {
-        let UnroutedExpiries { monitors, due } = &mut self.unrouted_expiries;
+        let ExpiryWarnings { recipients, due } = &mut self.expiry_warnings;
         let version = self.context.projects.routing_version();
-        for id in due.take(version, monitors.iter().copied()) {
+        for id in due.take(version, recipients.keys().copied()) {
             let Some(watched) = self.monitors.get_mut(&id) else {
                 continue;
             };
             let routing = self.context.projects.get(watched.monitor.project).routing();
-            if has_expiry_recipient(&watched.monitor.spec, &routing) && monitors.remove(&id) {
+            let notified = recipients.get_mut(&id);
+            if notified.is_some_and(|it| it.are_replaced(&watched.monitor.spec, &routing)) {
+                recipients.remove(&id);
                 watched.state.rearm_expiry_warnings();
                 out.save.insert(id);
             }

@@ -200,7 +200,7 @@ impl Owner {
     fn removed(&mut self, id: MonitorId, now: Time, out: &mut PendingCommit) -> KeptState {
         let _ = self.decide(id, Input::Removed, now, out);
         self.summaries.retain(|(of, _)| *of != id);
-        self.unrouted_expiries.removed(id);
+        self.expiry_warnings.removed(id);
         out.save.remove(&id);
         let Some(removed) = self.monitors.remove(&id) else {
             return KeptState::default();
@@ -234,7 +234,7 @@ impl Owner {
             return;
         };
         watched.state.share_monitor(&monitor);
-        self.unrouted_expiries.edited(monitor.id);
+        self.expiry_warnings.edited(monitor.id);
         if watched.state.incident().is_some() {
             self.reroutes.add(monitor.id);
             out.incident_edited(monitor.project);

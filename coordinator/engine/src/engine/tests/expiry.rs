@@ -78,6 +78,21 @@ async fn the_first_channel_receives_an_earlier_expiry_warning_once() {
 }
 
 #[tokio::test]
+async fn the_replacement_of_a_removed_channel_receives_the_expiry_warning_once() {
+    let (world, expires_at) = expiring().await;
+    world.fixture.channel("typo").await;
+    check(&world, expires_at).await;
+    let replacement = world.fixture.channel("ops").await;
+    check(&world, expires_at).await;
+    assert_eq!(warnings(&world, &replacement), 0);
+    let engine = &world.fixture.engine;
+    engine.remove_channel(by(), "typo").await.unwrap();
+    check(&world, expires_at).await;
+    check(&world, expires_at).await;
+    assert_eq!(warnings(&world, &replacement), 1);
+}
+
+#[tokio::test]
 async fn an_edit_that_matches_a_route_repeats_only_an_expiry_warning_without_a_recipient() {
     let (world, expires_at) = expiring().await;
     let (engine, channel) = (&world.fixture.engine, world.fixture.channel("ops").await);
