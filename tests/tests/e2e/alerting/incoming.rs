@@ -466,7 +466,7 @@ fn the_summary_counts_the_incidents_of_each_rule() {
 fn the_documented_routes_divide_alerts_between_two_rotations() {
     let fixture = Fixture::start();
     let cli = &fixture.cli;
-    for name in ["ann", "bob", "eve", "joe", "chat"] {
+    for name in ["phone-a", "phone-b", "phone-c", "phone-d", "chat"] {
         let webhook = fixture.receiver.url(name);
         ok(
             cli,
@@ -488,7 +488,7 @@ fn the_documented_routes_divide_alerts_between_two_rotations() {
         let alerts = all.filter(|it| it.body["data"]["monitor"]["kind"] == "alert");
         Vec::from_iter(alerts.map(|it| it.monitor().to_owned()))
     };
-    let pages = || [["ann", "bob"], ["eve", "joe"]].map(received);
+    let pages = || [["phone-a", "phone-b"], ["phone-c", "phone-d"]].map(received);
     wait::until_true("both rotations are paged", WAIT_TIMEOUT, || {
         pages().iter().all(|it| !it.is_empty())
     });
