@@ -109,6 +109,7 @@ const REGRESSIONS: &[u64] = &[
     11_000_602, // the oracle counted a held regional opening as a page
     11_002_380, // after the clock was set back, an ancestor's old incident held a dependent indefinitely
     12_001_712, // the drill counted its ten minutes of passes from before a relapse had paged
+    13_001_833, // a replayed failure hid the streak in a summary, so a restart ended a mute
 ];
 /// The minimum coverage of the default seeds, so that the oracles cannot pass vacuously.
 const HOURS_MIN: f64 = 1000.0;

@@ -69,12 +69,19 @@ impl MonitorState {
         self.evaluate(now, effects);
     }
 
-    /// Whether the summary contains nothing newer than the recorded results.
+    /// Whether the summary adds nothing to the recorded results.
     fn is_known(&self, voter: usize, entry: &SummaryEntry, now: Time) -> bool {
-        let started = now - entry.age;
-        self.voters[voter].streak.as_ref().is_some_and(|streak| {
-            let same_state = streak.is_down() == entry.outcome.is_down();
-            started <= streak.started || (same_state && started <= streak.started + AGE_SLACK)
+        let (started, voter) = (now - entry.age, &self.voters[voter]);
+        voter.streak.as_ref().is_some_and(|streak| {
+            if streak.is_down() != entry.outcome.is_down() {
+                return started <= streak.started;
+            }
+            // A replay has only the end of a streak, which may be too short for a Down vote.
+            let completes_streak = streak.is_down()
+                && voter.vote.is_none()
+                && entry.run_length >= self.rules.failures
+                && started + AGE_SLACK >= streak.started;
+            started <= streak.started + AGE_SLACK && !completes_streak
         })
     }
 

@@ -329,6 +329,23 @@ fn already_evaluated_results_neither_close_nor_open_an_incident() {
 }
 
 #[test]
+fn a_summary_completes_the_streak_of_a_replayed_failure() {
+    for (run_length, votes) in [(2, (0, 0)), (3, (1, 0))] {
+        let mut monitor = monitor(3);
+        monitor.spec.failures = 3.try_into().unwrap();
+        let mut world = World::up(monitor);
+        world.advance(secs(120));
+        let last = world.result(agent(0, 0), world.now, Run::Slot(world.now), &down());
+        world.advance(secs(10));
+        restarted(&mut world);
+        world.on(Input::Replay(&last)).unwrap();
+        world.on(Input::Replayed).unwrap();
+        world.summary(0, &down(), 10, run_length, 70, None);
+        assert_eq!(world.votes(), votes, "{run_length} failures");
+    }
+}
+
+#[test]
 fn a_restart_preserves_the_status_and_its_start_time() {
     let mut world = World::up(monitor(3));
     world.advance_with(secs(600), &[UP, UP, UP]);
