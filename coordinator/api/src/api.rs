@@ -54,7 +54,7 @@ mod page;
 pub mod ping;
 mod ping_token;
 pub mod policy;
-pub(crate) mod project;
+pub mod project;
 mod result;
 mod retry;
 pub mod rotation;

@@ -3,6 +3,7 @@
 mod admin_pages;
 mod alert_delivery;
 mod bulk_actions;
+mod controls;
 mod demo;
 mod form_input;
 mod forms;

@@ -9,7 +9,9 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
-use crate::dashboard::{WAIT_TIMEOUT, sign_in, wait_for, wait_for_text};
+use crate::dashboard::{
+    WAIT_TIMEOUT, assert_responsive_and_accessible, sign_in, wait_for, wait_for_text,
+};
 
 /// Safari does not focus a clicked control. The focus moves to the nearest focusable ancestor instead.
 const SAFARI_FOCUS: &str = "addEventListener('mousedown', (event) => {
@@ -121,6 +123,40 @@ fn floating_confirmations_work_if_clicked_controls_get_no_focus() {
 }
 
 #[test]
+fn the_controls_for_alerts_projects_and_sharing_are_accessible() {
+    let (up, hook) = (Up::start(&Options::coordinator()), Target::start());
+    let cli = up.cli();
+    ok(&cli, &format!("channel add pager --webhook {}", hook.url()));
+    ok(&cli, "project add acme");
+    ok(&cli, "region add edge");
+    let ping = ok(&cli, "heartbeat add job --every 1h");
+    get(&format!("{}/fail", ping.trim())).unwrap();
+    wait::until_true("the alert is sent", WAIT_TIMEOUT, || {
+        let rows = cli.rows(&["channel", "deliveries", "pager"]);
+        rows.iter().any(|it| it["result"] == "sent")
+    });
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    for (path, control) in [
+        ("/alerts/channels/pager", ".deliveries summary"),
+        ("/alerts/incoming", "#replace-url summary"),
+        ("/agents", "#private-edge summary"),
+        ("/settings/all-projects", "#create-project input"),
+        // Last, because the browser confirms leaving a changed form.
+        ("/new/agent", "[name=sharing]"),
+    ] {
+        browser.open(&up.url(path));
+        if path == "/alerts/channels/pager" {
+            let before = hook.hits().len();
+            confirm(&browser, "/resend");
+            assert_eq!(hook.hits().len(), before + 1);
+        }
+        browser.press(control);
+        assert_responsive_and_accessible(&browser, path);
+    }
+}
+
+#[test]
 fn every_inline_confirmation_can_be_operated_with_the_mouse() {
     let (mail, site) = (MailServer::start(), Target::start());
     let up = Up::start(&Options::new().args(&["--regions", "eu"]).smtp(&mail));
@@ -156,6 +192,9 @@ fn every_inline_confirmation_can_be_operated_with_the_mouse() {
         ("/publish/pages/acme", "/remove"),
         ("/settings/members", "/members/remove"),
         ("/settings/tokens", &api_token),
+        ("/alerts/incoming", "/alerts/incoming"),
+        ("/agents", "/us/private"),
+        ("/agents", "/us/share"),
         ("/agents", "/us/assign"),
         ("/agents", "/us/unassign"),
         ("/agents", &agent_token),

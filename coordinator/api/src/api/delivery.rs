@@ -168,6 +168,24 @@ pub(crate) async fn resend(
     ctx: &Editor,
     request: v1::ResendDeliveryRequest,
 ) -> Result<v1::ResendDeliveryResponse> {
+    resend_within(ctx, request, FIRST_ATTEMPT_TIMEOUT).await
+}
+
+/// Whether a delivery announced an incident that is still open, and can be resent.
+pub fn is_current_opening(ctx: &Viewer, record: &DeliveryRecord) -> bool {
+    let is_open = |id| ctx.incident(id).is_ok_and(|it| it.is_open());
+    record.result == DeliveryResult::Sent
+        && record.message.is_some()
+        && matches!(record.event.as_str(), "incident.opened" | "system.opened")
+        && record.incident.is_some_and(is_open)
+}
+
+/// Queues a finished delivery again, and waits up to `timeout` for its first attempt.
+pub async fn resend_within(
+    ctx: &Editor,
+    request: v1::ResendDeliveryRequest,
+    timeout: Duration,
+) -> Result<v1::ResendDeliveryResponse> {
     if request.delivery.is_empty() {
         return Err(error::absent("delivery"));
     }
@@ -179,7 +197,7 @@ pub(crate) async fn resend(
     let key = record.key.clone();
     reject_pending(ctx, channel, &key).await?;
     let id = ctx.resend_delivery(&channel.id.to_string(), record).await?;
-    let first = first_attempt(ctx, channel, FIRST_ATTEMPT_TIMEOUT, |one| one.row == id).await?;
+    let first = first_attempt(ctx, channel, timeout, |one| one.row == id).await?;
     Ok(v1::ResendDeliveryResponse {
         delivered: first.delivered,
         detail: first.detail,

@@ -100,10 +100,7 @@ pub(crate) async fn validate_create_region(
     error::combine_problems(taken, new_region(&request))
 }
 
-pub(crate) async fn update_region(
-    ctx: &Admin,
-    request: v1::UpdateRegionRequest,
-) -> Result<v1::Region> {
+pub async fn update_region(ctx: &Admin, request: v1::UpdateRegionRequest) -> Result<v1::Region> {
     let region = own_region(ctx, &request.id)?;
     let after = ctx
         .change_region(region, changed_settings(&request)?)

@@ -20,10 +20,7 @@ pub async fn url(ctx: &Editor, _: v1::GetIncomingUrlRequest) -> Result<v1::Incom
     to_wire(ctx, &key)
 }
 
-pub(crate) async fn rotate_url(
-    ctx: &Editor,
-    _: v1::RotateIncomingUrlRequest,
-) -> Result<v1::IncomingUrl> {
+pub async fn rotate_url(ctx: &Editor, _: v1::RotateIncomingUrlRequest) -> Result<v1::IncomingUrl> {
     let key = ctx
         .set_incoming_key(token::incoming_key(ctx.secret_key()), true)
         .await?;

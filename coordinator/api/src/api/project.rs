@@ -43,10 +43,7 @@ pub(crate) async fn get(ctx: &Viewer, request: v1::GetProjectRequest) -> Result<
     Ok(to_wire(&select(ctx, &request.r#ref)?))
 }
 
-pub(crate) async fn create(
-    ctx: &Operator,
-    request: v1::CreateProjectRequest,
-) -> Result<v1::Project> {
+pub async fn create(ctx: &Operator, request: v1::CreateProjectRequest) -> Result<v1::Project> {
     let created = ctx.create_project(new_project(ctx, &request)?).await?;
     Ok(to_wire(&select(ctx, created.name.as_str())?))
 }

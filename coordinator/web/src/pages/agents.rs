@@ -67,6 +67,8 @@ struct RegionCard {
     id: String,
     name: String,
     summary: String,
+    /// `shared` or `private`. Empty outside `default`, where no region can be shared.
+    sharing: &'static str,
     /// The state by which regions are sorted.
     worst: AgentState,
     /// The number of monitors that use it, including paused ones.
@@ -183,6 +185,10 @@ fn example_region(project: &Project) -> String {
     Region::parse(&id).map_or_else(|_| project.name.to_string(), |_| id)
 }
 
+const fn sharing(is_private: bool) -> &'static str {
+    if is_private { "private" } else { "shared" }
+}
+
 fn verdict(regions: &[RegionCard], shared: usize) -> (&'static str, String) {
     let agents = regions.iter().flat_map(|region| &region.agents);
     let agents = agents.filter(|agent| agent.state != AgentState::Revoked);
@@ -256,7 +262,11 @@ impl Fleet<'_> {
         rows.sort_by(|a, b| (a.state, &a.name).cmp(&(b.state, &b.name)));
         let connected = rows.iter().filter(|row| row.is_connected).count();
         let has_token = self.tokens.values().any(|it| it.region == region.as_str());
+        let record = self.resources.regions().get(region);
         RegionCard {
+            sharing: record
+                .filter(|it| it.project.is_default())
+                .map_or("", |it| sharing(it.private)),
             monitors: count.monitors,
             has_credentials: has_token || !usage.agents.is_empty(),
             would_make_two_regions: count.monitors < self.resources.monitor_count()

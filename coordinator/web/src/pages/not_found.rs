@@ -14,14 +14,17 @@ use crate::pages::auth::guard;
 /// The pages outside of [`PROJECT_PAGES`] whose URLs people type.
 const GLOBAL_PAGES: [&str; 2] = ["/account", "/sign-in"];
 /// The values of `{action}` in [`PROJECT_PAGES`].
-const ACTIONS: [&str; 9] = [
+const ACTIONS: [&str; 12] = [
     "acknowledge",
     "comment",
     "pause",
+    "private",
     "remove",
+    "resend",
     "resolve",
     "resume",
     "rotate",
+    "share",
     "silence",
     "test",
 ];

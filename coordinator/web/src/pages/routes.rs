@@ -102,6 +102,7 @@ pub const PROJECT_PAGES: &[Page] = pages! {
     Post      "/alerts/routing/{reference}/remove" routing::remove;
 
     Get       "/alerts/incoming" incoming::page;
+    Post      "/alerts/incoming" incoming::replace_url;
 
     Get       "/alerts/silences" silences::list::page;
     Post      "/alerts/silences/{reference}/end" silences::list::end;
@@ -151,6 +152,7 @@ pub const PROJECT_PAGES: &[Page] = pages! {
     Get       "/settings/audit" settings::audit::page;
     Get       "/settings/diagnostics" settings::diagnostics::page;
     Get       "/settings/all-projects" switcher::page;
+    Post      "/settings/all-projects" switcher::create;
 };
 
 /// Serves [`PROJECT_PAGES`] without a prefix.

@@ -1,4 +1,4 @@
-//! Adds a region to all monitors, removes it from them, or deletes it.
+//! Adds a region to all monitors, removes it from them, changes its sharing, or deletes it.
 
 use axum::extract::Path;
 use axum::http::StatusCode;
@@ -25,6 +25,14 @@ pub(crate) async fn act(ctx: Editor, Path((id, action)): Path<(String, String)>)
     let request = match action.as_str() {
         "assign" => request!(ReassignRegionRequest { new_region: id }),
         "unassign" => request!(ReassignRegionRequest { old_region: id }),
+        "private" | "share" => {
+            let (ctx, private) = (Admin::try_from(&*ctx)?, action == "private");
+            let mut request = request!(UpdateRegionRequest { id, private });
+            let mask = request.update_mask.get_or_insert_default();
+            mask.paths.push("private".to_owned());
+            api::fleet::update_region(&ctx, request).await?;
+            return Ok(see_other("/agents"));
+        }
         "remove" => {
             let ctx = Admin::try_from(&*ctx)?;
             api::fleet::delete_region(&ctx, request!(DeleteRegionRequest { id })).await?;

@@ -19,7 +19,8 @@ use super::silences::Silences;
 use crate::pages::components::format::HtmlTime;
 use crate::pages::components::params::link;
 use crate::pages::components::snippet::Snippet;
-use crate::pages::{Frame, PageResult, Pages, RenderMode};
+use crate::pages::forms::fields::FormValues;
+use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unprocessable};
 
 /// The number of entries in the overview's list of alerts.
 const NAMED_MAX: usize = 3;
@@ -61,6 +62,16 @@ pub(crate) async fn page(
         incidents_path: incidents_path(""),
     };
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+}
+
+pub(crate) async fn replace_url(ctx: Editor, values: FormValues) -> PageResult {
+    if values.one("sure") != "yes" {
+        return Ok(unprocessable(
+            "Select the confirmation checkbox to replace the URL.",
+        ));
+    }
+    api::incoming::rotate_url(&ctx, Default::default()).await?;
+    Ok(see_other("/alerts/incoming"))
 }
 
 fn recipients(ctx: &Viewer) -> BTreeSet<String> {

@@ -1,18 +1,25 @@
-//! The project switcher in the navigation, and the searchable list for users with more projects than
-//! the switcher shows.
+//! The project switcher in the navigation, and the searchable list of projects, on which operators
+//! create one.
 
 use std::sync::Arc;
 
 use askama::Template;
+use axum::Extension;
 use axum::extract::{Query, State};
 use axum::http::HeaderMap;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
-use vigilmon_api::api::Viewer;
+use vigilmon_api::api::{self, Operator, Viewer};
+use vigilmon_common::name::Region;
 use vigilmon_common::project::Project;
+use vigilmon_common::redact::contains_token;
 
 use crate::pages::auth::guard;
-use crate::pages::{Frame, Pages, RenderMode, see_other};
+use crate::pages::forms::fields::FormValues;
+use crate::pages::forms::form_page::field_problems;
+use crate::pages::project_path::LeavesProject;
+use crate::pages::settings::FormErrors;
+use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
 /// Projects in the switcher, which is part of every page.
 const MENU_MAX: usize = 12;
@@ -59,6 +66,36 @@ struct ProjectsPage {
     frame: Frame,
     text: String,
     found: ProjectList,
+    /// The regions that a new project can use.
+    shared_regions: Vec<Region>,
+    /// The name that was rejected.
+    name: String,
+    errors: FormErrors,
+}
+
+impl ProjectsPage {
+    fn new(pages: &Pages, ctx: &Viewer, text: String) -> Self {
+        let shared_regions = {
+            let resources = ctx.resources();
+            let own = resources.regions().values();
+            let own = own.filter(|it| it.project.is_default() && !it.private);
+            let own = own.map(|it| it.region.clone());
+            own.chain(resources.shared_region_ids()).collect()
+        };
+        let nav_item = if ctx.is_operator() {
+            "settings"
+        } else {
+            "projects"
+        };
+        Self {
+            frame: Frame::new(pages, ctx, nav_item, "Projects"),
+            found: ProjectList::matching(ctx, &text, LIST_MAX),
+            text,
+            shared_regions,
+            name: String::new(),
+            errors: FormErrors::none(),
+        }
+    }
 }
 
 /// Redirects `/projects` to the list, inside a project that the user can access.
@@ -79,11 +116,33 @@ pub(crate) async fn page(
     render_mode: RenderMode,
     Query(search): Query<Search>,
 ) -> Response {
-    let text = search.q.trim().to_lowercase();
-    let page = ProjectsPage {
-        frame: Frame::new(&pages, &ctx, "projects", "Projects"),
-        found: ProjectList::matching(&ctx, &text, LIST_MAX),
-        text,
-    };
+    let page = ProjectsPage::new(&pages, &ctx, search.q.trim().to_lowercase());
     render_mode.respond(&page.frame, &page, &page.as_main())
+}
+
+pub(crate) async fn create(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+    values: FormValues,
+) -> PageResult {
+    let operator = Operator::try_from(&ctx)?;
+    let input = values.one("name");
+    let name = input.trim().to_ascii_lowercase();
+    let error = match api::project::create(&operator, request!(CreateProjectRequest { name })).await
+    {
+        Ok(project) => {
+            let members = format!("/projects/{}/settings/members", project.name);
+            return Ok((Extension(LeavesProject), see_other(&members)).into_response());
+        }
+        Err(error) => error,
+    };
+    let mut page = ProjectsPage::new(&pages, &ctx, String::new());
+    page.errors = FormErrors(field_problems(error)?);
+    // A token that was pasted into the field must not be echoed.
+    if !contains_token(input) {
+        input.clone_into(&mut page.name);
+    }
+    let response = render_mode.respond(&page.frame, &page, &page.as_main());
+    Ok((page.errors.status(), response).into_response())
 }

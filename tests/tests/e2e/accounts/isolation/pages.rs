@@ -27,7 +27,7 @@ const PARAMETERS: &[(&str, &[&str])] = &[
     ("/agents/regions/{id}", &["$region"]),
     (
         "/agents/regions/{id}/{action}",
-        &["assign", "unassign", "remove"],
+        &["assign", "unassign", "private", "share", "remove"],
     ),
     ("/settings/tokens/{id}", &["$token"]),
     (
@@ -51,7 +51,7 @@ const PARAMETERS: &[(&str, &[&str])] = &[
     ),
     (
         "/alerts/channels/{reference}/{action}",
-        &["test", "remove", "remove-override"],
+        &["test", "resend", "remove", "remove-override"],
     ),
     ("/heartbeats/{reference}/pings/{number}", &["1"]),
     ("/publish/pages/{reference}/posts/{number}", &["1"]),
@@ -122,6 +122,7 @@ pub(super) fn request_all(visitor: &Visitor, fixture: &IsolationFixture) -> Vec<
                 _ if ["/settings/diagnostics", "/settings/server"].contains(&path.as_str()) => {
                     &[403]
                 }
+                (_, true) if path == "/settings/all-projects" => &[403],
                 (true, _) => &[404],
                 (false, true) => &[200, 201, 303, 404, 422],
                 (false, false) => &[200, 303],

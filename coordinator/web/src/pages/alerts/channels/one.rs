@@ -28,6 +28,8 @@ use crate::pages::forms::fields::FormValues;
 use crate::pages::forms::saved;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed, unknown};
 
+mod resend;
+
 /// The number of delivery attempts shown.
 const ATTEMPTS: usize = 50;
 /// Maximum number of listed objects that refer to the channel.
@@ -36,6 +38,8 @@ const USERS_MAX: usize = 20;
 const TEST_WAIT: Duration = Duration::from_secs(8);
 
 struct Delivery {
+    /// The delivery's ID, if it can be resent.
+    resend: Option<u64>,
     what: String,
     at: HtmlTime,
     attempt: u32,
@@ -170,13 +174,14 @@ async fn deliveries(ctx: &Viewer, channel: &Channel) -> api::Result<Vec<Delivery
     Ok(pending
         .iter()
         .map(pending_delivery)
-        .chain(attempts.iter().map(attempted_delivery))
+        .chain(attempts.iter().map(|it| attempted_delivery(ctx, it)))
         .collect())
 }
 
 fn pending_delivery(waiting: &Waiting) -> Delivery {
     let row = &waiting.row;
     Delivery {
+        resend: None,
         what: what(&waiting.subject, &row.event),
         at: match row.is_held_by_dependency() {
             true => HtmlTime::ago(row.created_at),
@@ -191,11 +196,12 @@ fn pending_delivery(waiting: &Waiting) -> Delivery {
     }
 }
 
-fn attempted_delivery(record: &DeliveryRecord) -> Delivery {
+fn attempted_delivery(ctx: &Viewer, record: &DeliveryRecord) -> Delivery {
     let refusals = record.refusals.iter();
     let refusals = refusals.map(|one| format!("{}: {}", one.receiver, one.detail));
     let detail = Some(record.detail.clone()).filter(|_| record.refusals.is_empty());
     Delivery {
+        resend: api::delivery::is_current_opening(ctx, record).then_some(record.row),
         what: what(&record.subject, &record.event),
         at: HtmlTime::at(record.at),
         attempt: record.attempt,
@@ -211,7 +217,7 @@ fn what(subject: &str, event: &str) -> String {
     }
 }
 
-/// Tests a channel, sends its latest report, or removes it or one of its overrides.
+/// Tests a channel, sends its latest report, resends an alert, or removes it or one of its overrides.
 pub(crate) async fn act(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -252,6 +258,7 @@ pub(crate) async fn act(
             api::rotation::delete_override(&ctx, request).await?;
             see_other(&path(id))
         }
+        "resend" => resend::submit(&pages, &ctx, &render_mode, &channel, &values).await?,
         "remove" if values.one("sure") != "yes" => unconfirmed("channel"),
         "remove" => {
             api::channel::delete(&ctx, request!(DeleteChannelRequest { r#ref })).await?;

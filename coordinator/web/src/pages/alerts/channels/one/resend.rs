@@ -1,0 +1,55 @@
+//! *Resend*, which repeats an open incident's alert after a channel's destination has changed.
+//!
+//! The API also resends older alerts. The dashboard does not, because nothing would resolve them.
+
+use vigilmon_api::api::delivery::{is_current_opening, resend_within};
+use vigilmon_api::api::{ApiError, DeliveryPlace, Editor};
+use vigilmon_common::notify::channel::Channel;
+
+use super::{ATTEMPTS, TEST_WAIT};
+use crate::pages::alerts::channels::path;
+use crate::pages::forms::fields::FormValues;
+use crate::pages::forms::saved;
+use crate::pages::{Frame, PageResult, Pages, RenderMode, unprocessable};
+
+pub(super) async fn submit(
+    pages: &Pages,
+    ctx: &Editor,
+    render_mode: &RenderMode,
+    channel: &Channel,
+    values: &FormValues,
+) -> PageResult {
+    if values.one("sure") != "yes" {
+        return Ok(unprocessable(
+            "Select the confirmation checkbox to resend this alert.",
+        ));
+    }
+    let delivery = values.one("delivery").to_owned();
+    let listed = ctx
+        .deliveries(channel, DeliveryPlace::END, ATTEMPTS)
+        .await?;
+    let mut offered = listed.iter().filter(|it| is_current_opening(ctx, it));
+    if !offered.any(|it| it.row.to_string() == delivery) {
+        return Err(ApiError::Rejected {
+            message: "this notification can no longer be resent".to_owned(),
+            hint: "only a recently delivered alert of an open incident can be resent".to_owned(),
+        }
+        .into());
+    }
+    let r#ref = channel.id.to_string();
+    let request = request!(ResendDeliveryRequest { r#ref, delivery });
+    let resent = resend_within(ctx, request, TEST_WAIT).await?;
+    let failure = format!(
+        "the notification failed or is still pending: {}",
+        resent.detail
+    );
+    let warnings = Vec::from_iter((!resent.delivered).then_some(failure));
+    let frame = Frame::new(pages, ctx, "alerts", "Channel");
+    Ok(saved::respond(
+        frame,
+        render_mode,
+        "Alert not delivered yet",
+        &path(channel.id),
+        warnings,
+    ))
+}
