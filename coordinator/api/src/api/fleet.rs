@@ -134,15 +134,24 @@ pub async fn revoke_agent(ctx: &Admin, request: v1::RevokeAgentRequest) -> Resul
     })
 }
 
-pub async fn create_agent_token(
+pub(crate) async fn create_agent_token(
     ctx: &Admin,
     request: v1::CreateAgentTokenRequest,
+) -> Result<v1::CreateAgentTokenResponse> {
+    create_agent_token_with_sharing(ctx, request, false).await
+}
+
+/// Creates an agent token, and its region if necessary. `private` applies only to a new region.
+pub async fn create_agent_token_with_sharing(
+    ctx: &Admin,
+    request: v1::CreateAgentTokenRequest,
+    private: bool,
 ) -> Result<v1::CreateAgentTokenResponse> {
     let valid = TokenRequest::validate(ctx, &request).await?;
     let (region, agent_name) = (valid.region.clone(), valid.agent_name.clone());
     let (label, ttl) = (valid.label.clone(), valid.ttl);
     let (record, secret) = ctx
-        .create_agent_token_for(region, agent_name, label, ttl)
+        .create_agent_token_for(region, agent_name, label, ttl, private)
         .await?;
     let mut warning = idle_warning(ctx, &record.region);
     if let Some(built_in) = built_in::name_warning(ctx.built_in_regions(), &record.region) {
@@ -159,10 +168,7 @@ pub async fn create_agent_token(
     })
 }
 
-pub(crate) async fn validate_agent_token(
-    ctx: &Admin,
-    request: v1::CreateAgentTokenRequest,
-) -> Result<()> {
+pub async fn validate_agent_token(ctx: &Admin, request: v1::CreateAgentTokenRequest) -> Result<()> {
     TokenRequest::validate(ctx, &request).await.map(drop)
 }
 

@@ -20,7 +20,7 @@ pub(super) mod tokens;
 
 const NAV_ITEM: &str = "settings";
 /// The fields of the forms that use [`FormErrors`].
-const FIELDS: [&str; 13] = [
+const FIELDS: [&str; 14] = [
     "addresses",
     "agent_name",
     "email",
@@ -28,6 +28,7 @@ const FIELDS: [&str; 13] = [
     "public_url",
     "region",
     "role",
+    "sharing",
     "sign_up",
     "smtp_from",
     "smtp_port",

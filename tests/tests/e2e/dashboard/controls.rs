@@ -155,3 +155,55 @@ fn operators_make_regions_private_and_share_them() {
         .post("/projects/acme/agents/regions/own/share", &[])
         .expect(409);
 }
+
+#[test]
+fn a_new_region_requires_a_choice_of_sharing_once_other_projects_exist() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, operator) = (up.cli(), Visitor::operator(&up));
+    let add =
+        |region, sharing| operator.post("/new/agent", &[("region", region), ("sharing", sharing)]);
+    assert!(!operator.get("/new/agent").body.contains("name=\"sharing\""));
+    add("first", "").expect(303);
+    ok(&cli, "project add acme");
+    let form = operator.get("/new/agent").shows("name=\"sharing\"");
+    assert!(!form.body.contains(" checked"));
+    assert!(
+        !operator
+            .get("/projects/acme/new/agent")
+            .body
+            .contains("name=\"sharing\"")
+    );
+
+    for (region, sharing) in [("office", ""), ("office", "any"), ("first", "private")] {
+        add(region, sharing)
+            .expect(422)
+            .shows("id=\"sharing-wrong\"");
+    }
+    let both = operator.post("/new/agent", &[("region", "office"), ("agent_name", "a;b")]);
+    both.shows("id=\"sharing-wrong\"")
+        .shows("id=\"agent_name-wrong\"");
+    let invalid = [
+        ("region", "office"),
+        ("sharing", "private"),
+        ("agent_name", "a;b"),
+    ];
+    operator
+        .post("/new/agent", &invalid)
+        .expect(422)
+        .shows("value=\"private\" checked");
+    assert_eq!(cli.rows(&["region", "list"]).len(), 1);
+
+    for (region, sharing) in [("office", "private"), ("office", ""), ("edge", "shared")] {
+        add(region, sharing).expect(303);
+        assert_eq!(is_private(&up, region), region == "office");
+    }
+    // Until its agent connects, a private region is not a default region either.
+    ok(&cli, "region add established");
+    let site = Target::start();
+    ok(&cli, &format!("monitor add web --http {}", site.url()));
+    let monitor = json(&cli, "monitor show web").to_string();
+    assert!(
+        monitor.contains("established") && !monitor.contains("office"),
+        "{monitor}"
+    );
+}

@@ -73,7 +73,7 @@ impl Admin {
         remove_region(region: Region) -> ();
         revoke_agent(reference: &str) -> Box<AgentView>;
         create_agent_token_for(
-            region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>
+            region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>, private: bool
         ) -> (AgentTokenRecord, String);
         revoke_agent_token(reference: &str) -> (AgentTokenRecord, Vec<Name>);
         create_api_token(token: NewApiToken) -> (ApiTokenRecord, String);

@@ -76,7 +76,8 @@ impl ProjectFleet<'_> {
             revoked_at: None,
         };
         // Provisioned agents start together with the first monitors, in any order.
-        self.add_agent_token(&Actor::coordinator(), &mut record, false)
+        let (awaits_agent, private) = (false, false);
+        self.add_agent_token(&Actor::coordinator(), &mut record, awaits_agent, private)
             .await?;
         Ok(Registration::Added)
     }

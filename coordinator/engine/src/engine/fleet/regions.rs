@@ -28,16 +28,23 @@ pub struct RegionSettings {
 
 impl ProjectFleet<'_> {
     /// Creates a region unless this project already owns it.
-    pub(crate) async fn add_region(&mut self, by: &Actor, region: Region) -> Result<(), Failure> {
+    pub(crate) async fn add_region(
+        &mut self,
+        by: &Actor,
+        region: Region,
+        private: bool,
+    ) -> Result<(), Failure> {
         if self.directory.read().regions().contains_key(&region) {
             return Ok(());
         }
         self.context
             .projects
             .check_region_id(self.project.id, &region)?;
-        self.create_region(by, region, RegionSettings::default())
-            .await
-            .map(drop)
+        let settings = RegionSettings {
+            display_name: None,
+            private: Some(private),
+        };
+        self.create_region(by, region, settings).await.map(drop)
     }
 
     pub(crate) async fn create_region(

@@ -23,6 +23,7 @@ impl ProjectFleet<'_> {
         agent_name: Option<Name>,
         label: String,
         ttl: Option<Duration>,
+        private: bool,
     ) -> Result<(AgentTokenRecord, String), Failure> {
         let now = self.context.clock.now();
         let secret = random::token(token::AGENT_PREFIX);
@@ -38,21 +39,25 @@ impl ProjectFleet<'_> {
             expires_at: ttl.map(|ttl| now + ttl),
             revoked_at: None,
         };
-        self.add_agent_token(by, &mut record, true).await?;
+        let awaits_agent = true;
+        self.add_agent_token(by, &mut record, awaits_agent, private)
+            .await?;
         Ok((record, secret))
     }
 
     /// Stores a new agent token, and creates its region if necessary. With `awaits_agent`, a new region
-    /// is pending, which is recorded by giving the token the same creation time.
+    /// is pending, which is recorded by giving the token the same creation time. `private` applies only to
+    /// a new region.
     pub(super) async fn add_agent_token(
         &mut self,
         by: &Actor,
         record: &mut AgentTokenRecord,
         awaits_agent: bool,
+        private: bool,
     ) -> Result<(), Failure> {
         self.check_quotas(&[Change::PutAgentToken(record.clone())])?;
         let is_new = !self.directory.read().regions().contains_key(&record.region);
-        self.add_region(by, record.region.clone()).await?;
+        self.add_region(by, record.region.clone(), private).await?;
         let region_created_at = self.known_region(&record.region)?.created_at;
         if is_new && awaits_agent {
             record.created_at = region_created_at;

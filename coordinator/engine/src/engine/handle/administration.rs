@@ -37,7 +37,7 @@ impl Handle {
         label: String,
         ttl: Option<Duration>,
     ) -> Result<(AgentTokenRecord, String), CommandError> {
-        self.create_agent_token_for(by, region, None, label, ttl)
+        self.create_agent_token_for(by, region, None, label, ttl, false)
             .await
     }
 }
@@ -47,7 +47,7 @@ fleet_commands! {
     ///
     /// # Errors
     /// Another project owns it, or the engine is stopping.
-    pub fn add_region(by: Actor, region: Region) -> () = add_region(&by, region);
+    pub fn add_region(by: Actor, region: Region) -> () = add_region(&by, region, false);
 
     /// Creates a region.
     ///
@@ -79,10 +79,12 @@ fleet_commands! {
     pub fn revoke_agent(by: Actor, reference: &str) -> Box<AgentView>
         = revoke_agent(&by, &reference), cloning reference;
 
-    /// Like [`Self::create_agent_token`], but can bind the token to one agent name.
+    /// Like [`Self::create_agent_token`], but can bind the token to one agent name, and make a new
+    /// region private.
     pub fn create_agent_token_for(
-        by: Actor, region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>
-    ) -> (AgentTokenRecord, String) = create_agent_token(&by, region, agent_name, label, ttl);
+        by: Actor, region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>,
+        private: bool
+    ) -> (AgentTokenRecord, String) = create_agent_token(&by, region, agent_name, label, ttl, private);
 
     /// Revokes an agent token, which closes its agents' sessions and discards their votes. Returns
     /// its record and the names of the agents that it disconnected.

@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, Method};
 use axum::response::IntoResponse;
 use serde::Deserialize;
 use vigilmon_api::api;
+use vigilmon_api::api::access::account::LinkRequest;
 use vigilmon_api::api::{Admin, Object};
 use vigilmon_common::fleet::built_in;
 use vigilmon_common::join_token::StartCommand;
@@ -16,7 +17,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::redact::contains_token;
 use vigilmon_proto::v1;
 
-use super::{AgentToken, HERE, example_region};
+use super::{AgentToken, HERE, example_region, sharing};
 use crate::hosts::host_of;
 use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::components::params::Params;
@@ -29,6 +30,8 @@ use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 #[serde(default)]
 pub(crate) struct Input {
     region: String,
+    /// `private`, `shared`, or empty if neither is selected.
+    sharing: String,
     agent_name: String,
     addresses: String,
     /// Not empty if the checkbox is selected.
@@ -48,6 +51,7 @@ struct AddPage {
     /// Those of them whose agents run in the coordinator's process. `regions` omits them.
     built_in: Vec<String>,
     example_region: String,
+    offers_sharing: bool,
     default_addresses: String,
     warning: Option<CodeSpans>,
 }
@@ -55,6 +59,7 @@ struct AddPage {
 impl AddPage {
     fn new(pages: &Pages, ctx: &Admin, input: Input) -> Self {
         let frame = Frame::new(pages, ctx, HERE, "Add agent");
+        let offers_sharing = offers_sharing(pages, ctx);
         let resources = ctx.resources();
         let own = resources.regions().keys();
         let (built_in, regions): (Vec<_>, Vec<_>) =
@@ -62,6 +67,7 @@ impl AddPage {
         let ids = |regions: Vec<&Region>| regions.iter().map(ToString::to_string).collect();
         Self {
             example_region: example_region(&frame.project),
+            offers_sharing,
             frame,
             input,
             errors: FormErrors::none(),
@@ -148,6 +154,7 @@ pub(crate) async fn create(
     let region = input.region.trim().to_ascii_lowercase();
     let known = ctx.resources().usable_region_ids();
     let is_new_region = known.iter().all(|id| id.as_str() != region);
+    let sharing_problem = sharing_problem(&pages, &ctx, &region, &input.sharing);
     let addresses = input.addresses.replace(',', " ");
     let request = request!(CreateAgentTokenRequest {
         region,
@@ -157,16 +164,20 @@ pub(crate) async fn create(
         addresses: addresses.split_whitespace().map(str::to_owned).collect(),
         caller_endpoint: browser_host(&headers).to_owned()
     });
-    let error = match api::fleet::create_agent_token(&ctx, request).await {
-        Ok(created) => {
-            let token = created.token.unwrap_or_default();
-            let join = created.join_token.unwrap_or_default();
-            let instructions = Instructions::new(&token, &join, &input, is_new_region);
-            let handoff = &pages.join_tokens;
-            handoff.put(&token.id, &ctx.name(), instructions, ctx.now());
-            return Ok(see_other(&format!("/agents/tokens/{}", token.id)));
-        }
-        Err(error) => error,
+    let private = input.sharing == "private";
+    let checked = match sharing_problem {
+        Some(_) => api::fleet::validate_agent_token(&ctx, request).await,
+        None => match api::fleet::create_agent_token_with_sharing(&ctx, request, private).await {
+            Ok(created) => {
+                let token = created.token.unwrap_or_default();
+                let join = created.join_token.unwrap_or_default();
+                let instructions = Instructions::new(&token, &join, &input, is_new_region);
+                let handoff = &pages.join_tokens;
+                handoff.put(&token.id, &ctx.name(), instructions, ctx.now());
+                return Ok(see_other(&format!("/agents/tokens/{}", token.id)));
+            }
+            Err(error) => Err(error),
+        },
     };
     // A token that was pasted into a field must not be echoed.
     for value in [
@@ -179,7 +190,12 @@ pub(crate) async fn create(
         }
     }
     let mut page = AddPage::new(&pages, &ctx, input);
-    page.errors = FormErrors(field_problems(error)?);
+    if let Err(error) = checked {
+        page.errors = FormErrors(field_problems(error)?);
+    }
+    if let Some((message, remedy)) = sharing_problem {
+        page.errors.0.add("sharing", message, remedy);
+    }
     page.load_defaults(&ctx, &headers).await?;
     let response = render_mode.respond(&page.frame, &page, &page.as_main());
     Ok((page.errors.status(), response).into_response())
@@ -248,6 +264,40 @@ impl Instructions {
             is_new_region,
             warning: address_warning(&join.warning),
         }
+    }
+}
+
+/// Whether a new region could be used by other projects, now or after a sign-up.
+fn offers_sharing(pages: &Pages, ctx: &Admin) -> bool {
+    ctx.project_settings().id.is_default()
+        && (ctx.projects().len() > 1 || pages.accounts.offers(LinkRequest::SignUp))
+}
+
+/// A new region requires a choice. For an existing one, the choice must not contradict its setting.
+fn sharing_problem(
+    pages: &Pages,
+    ctx: &Admin,
+    region: &str,
+    choice: &str,
+) -> Option<(String, &'static str)> {
+    let region = Region::parse(region)
+        .ok()
+        .filter(|_| offers_sharing(pages, ctx))?;
+    let current = ctx
+        .resources()
+        .regions()
+        .get(&region)
+        .map(|it| sharing(it.private));
+    match current {
+        None if !["private", "shared"].contains(&choice) => Some((
+            format!("{region} is a new region"),
+            "select which projects can use it",
+        )),
+        Some(current) if !["", current].contains(&choice) => Some((
+            format!("{region} already exists and is {current}"),
+            "select the other option, or change the region on the Agents page",
+        )),
+        None | Some(_) => None,
     }
 }
 
