@@ -44,11 +44,12 @@ impl ProjectFleet<'_> {
             let is_lost = |project, role| accounts.loses_role(&update, project, &email, role);
             let tokens = self.lost_tokens(&access.tokens, is_lost, now);
             let project = self.project.id;
-            // Operators can always administer the other projects.
+            // Operators can always administer the other projects. Members who act on themselves
+            // may not have any of the tokens.
             if (project.is_default() || !by_operator)
                 && accounts.is_only_admin(project, &email)
                 && accounts.role_after(&update, project, &email) != Some(MemberRole::Admin)
-                && !self.keeps_admin_token(&tokens, now)
+                && (by.name == email.as_str() || !self.keeps_admin_token(&tokens, now))
             {
                 return Ok(Err(AccountError::LastAdmin));
             }

@@ -226,7 +226,7 @@ fn command_error(error: AccountError, object: Object, email: &Email) -> CommandE
             name: email.to_string(),
         },
         AccountError::LastAdmin => CommandError::Refused {
-            message: format!("{email} is the last admin, and no valid admin token would remain"),
+            message: format!("{email} is the last admin"),
             hint: "give another member the admin role first".to_owned(),
         },
         error => CommandError::Refused {

@@ -120,6 +120,12 @@ fn admins_who_demote_themselves_leave_a_way_to_administer_the_project() {
     let expiring = with_token(&up, &lasting, &format!("{add} expiring --ttl 1d"));
     run(&lasting, "token revoke local-admin");
     let demotion = [("email", DEV), ("role", "viewer")];
+    for form in ["/settings/members/role", "/settings/members/remove"] {
+        let page = dev.post(form, &demotion).expect(409);
+        page.shows("dev@example.com is the last admin. Give");
+    }
+    let invitation = link(&lasting, "member invite second@example.com --role admin");
+    Visitor::join(&up, &invitation);
     dev.post("/settings/members/role", &demotion).expect(303);
     run(&lasting, "token list");
     fails(&expiring, "token list", 5);
