@@ -46,10 +46,7 @@ impl CreatedAccess {
     /// Call this before the change, because callers can remove themselves.
     pub(super) async fn find(ctx: &Admin, email: &Email, loss: Loss) -> Self {
         let projects = affected_projects(ctx, email, loss);
-        let others = projects.iter().filter(|it| it.project() != DEFAULT_PROJECT);
-        let mut all = ctx.default_project_tokens();
-        all.extend(others.flat_map(|it| it.directory().api_tokens()));
-        let creator = Creator::new(email, all);
+        let creator = Creator::new(email, oldest_tokens_first(ctx, &projects));
         let (mut sent, mut other_warnings) = (Vec::new(), Vec::new());
         for ctx in &projects {
             let project = ctx.project();
@@ -77,8 +74,17 @@ impl CreatedAccess {
                 )),
             }
         }
+        Self {
+            invitations: sent,
+            other_warnings,
+            ..Self::of_tokens(ctx, creator, &projects)
+        }
+    }
+
+    /// Only the API tokens, which need no search of the audit log.
+    fn of_tokens(ctx: &Admin, creator: Creator<'_>, projects: &[Admin]) -> Self {
         let is_affected = |name: &str| projects.iter().any(|it| it.project() == name);
-        let mut tokens = creator.tokens;
+        let Creator { email, mut tokens } = creator;
         tokens.retain(|(it, origin)| {
             *origin != Origin::Other && it.is_good(ctx.now()) && is_affected(&it.project)
         });
@@ -92,8 +98,7 @@ impl CreatedAccess {
         Self {
             tokens,
             revocable,
-            invitations: sent,
-            other_warnings,
+            ..Self::default()
         }
     }
 
@@ -131,18 +136,50 @@ impl CreatedAccess {
     }
 }
 
-fn affected_projects(ctx: &Admin, email: &Email, loss: Loss) -> Vec<Admin> {
+/// Returns a function that describes each API token that a member's removal would revoke. The projects
+/// and tokens are read once, because a page lists many members.
+pub fn removal_preview(ctx: &Admin) -> impl Fn(&Email) -> Vec<String> {
+    let projects = administered_projects(ctx);
+    let tokens = oldest_tokens_first(ctx, &projects);
+    move |email| {
+        let is_direct =
+            |it: &ApiTokenRecord| it.created_by == email.as_str() || is_personal(it, email);
+        if !tokens.iter().any(is_direct) {
+            return Vec::new();
+        }
+        let creator = Creator::new(email, tokens.clone());
+        let candidates = CreatedAccess::of_tokens(ctx, creator, &projects).revocable;
+        let lost = ctx.tokens_lost_on_removal(email, &candidates);
+        lost.iter().map(token_subject).collect()
+    }
+}
+
+/// The tokens of `projects` and of `default`.
+fn oldest_tokens_first(ctx: &Admin, projects: &[Admin]) -> Vec<ApiTokenRecord> {
+    let others = projects.iter().filter(|it| it.project() != DEFAULT_PROJECT);
+    let mut all = ctx.default_project_tokens();
+    all.extend(others.flat_map(|it| it.directory().api_tokens()));
+    all.sort_by_key(|token| token.created_at);
+    all
+}
+
+/// The projects to which a role in the selected project can apply.
+fn administered_projects(ctx: &Admin) -> Vec<Admin> {
     let names = match ctx.project() {
         DEFAULT_PROJECT => Vec::from_iter(ctx.projects().iter().map(|it| it.0.name.to_string())),
         name => vec![name.to_owned()],
     };
     let select = |name: &String| Admin::try_from(&Viewer::clone(ctx).in_project(name).ok()?).ok();
+    names.iter().filter_map(select).collect()
+}
+
+fn affected_projects(ctx: &Admin, email: &Email, loss: Loss) -> Vec<Admin> {
     let is_affected = |it: &Admin| {
         loss == Loss::Account
             || it.project() == ctx.project()
             || it.member_role(email) != Some(MemberRole::Admin)
     };
-    let projects = names.iter().filter_map(select);
+    let projects = administered_projects(ctx).into_iter();
     projects.filter(is_affected).collect()
 }
 
@@ -220,17 +257,18 @@ fn agent_token_warning(token: &AgentTokenRecord, creator: &str, project: &str) -
     )
 }
 
+fn token_subject(token: &ApiTokenRecord) -> String {
+    let (role, name) = (token.role.as_str(), token_name(token.id, &token.label));
+    format!("the {role} token {name} in `{}`", token.project)
+}
+
 fn token_warning(
     token: &ApiTokenRecord,
     email: &Email,
     origin: Origin,
     is_revoked: bool,
 ) -> String {
-    let (id, role, project) = (token.id, token.role.as_str(), &token.project);
-    let subject = format!(
-        "the {role} token {} in `{project}`",
-        token_name(id, &token.label)
-    );
+    let (id, project, subject) = (token.id, &token.project, token_subject(token));
     let replace = "create a new token for any script that uses it";
     let revoke = format!("revoke it with `vigilmon --project {project} token revoke {id}`");
     match (is_revoked, is_personal(token, email)) {
@@ -276,11 +314,10 @@ struct Creator<'a> {
 }
 
 impl<'a> Creator<'a> {
-    fn new(email: &'a Email, mut all: Vec<ApiTokenRecord>) -> Self {
+    fn new(email: &'a Email, oldest_first: Vec<ApiTokenRecord>) -> Self {
         let tokens = Vec::new();
         let mut creator = Self { email, tokens };
-        all.sort_by_key(|token| token.created_at);
-        for token in all {
+        for token in oldest_first {
             let origin = match is_personal(&token, email) {
                 true => Origin::User,
                 false => creator.origin(&token.created_by, &token.project, token.created_at),

@@ -6,6 +6,7 @@ use vigilmon_engine::engine::NewInvitation;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
+pub use super::created_access::removal_preview;
 use super::created_access::{CreatedAccess, Loss};
 use super::{Admin, Result, error, page};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vigilmon_common::account::{Account, Email, Member, MemberRole};
 use vigilmon_common::decide::AgentIssue;
-use vigilmon_common::id::MonitorId;
+use vigilmon_common::id::{MonitorId, TokenId};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
@@ -63,6 +63,7 @@ impl Admin {
     delegate! {
         pub(in crate::api) fn members_after(address: &str, limit: usize) -> Vec<Member>;
         pub(in crate::api) fn member_role(email: &Email) -> Option<MemberRole>;
+        pub(in crate::api) fn tokens_lost_on_removal(email: &Email, candidates: &[TokenId]) -> Vec<ApiTokenRecord>;
         pub fn removal_warnings(email: &Email) -> Vec<String>;
         pub fn peer_address(agent: &AgentView) -> Option<IpAddr>;
     }

@@ -15,6 +15,7 @@ use super::api_tokens::token_changes;
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::Actor;
+use crate::engine::projects::Projects;
 
 /// API tokens and pending invitations that depend on a user's roles.
 #[derive(Clone, Debug, Default)]
@@ -42,7 +43,10 @@ impl ProjectFleet<'_> {
                 Err(error) => return Ok(Err(error)),
             };
             let is_lost = |project, role| accounts.loses_role(&update, project, &email, role);
-            let tokens = self.lost_tokens(&access.tokens, is_lost, now);
+            let tokens = self
+                .context
+                .projects
+                .lost_tokens(&access.tokens, is_lost, now);
             let project = self.project.id;
             // Operators can always administer the other projects. Members who act on themselves
             // may not have any of the tokens.
@@ -79,16 +83,28 @@ impl ProjectFleet<'_> {
         Ok(Ok((output, revoked)))
     }
 
+    fn keeps_admin_token(&self, revoked: &[(ProjectId, ApiTokenRecord)], now: Time) -> bool {
+        let tokens = self.directory.read().api_tokens();
+        let mut admins = tokens
+            .iter()
+            .filter(|it| it.role == Role::Admin && it.is_good(now));
+        admins.any(|token| revoked.iter().all(|(_, it)| it.id != token.id))
+    }
+}
+
+impl Projects {
     /// The revoked records of the tokens whose role is lost in their project. If `default` would have
     /// no admin token left, the one that expires last stays valid.
-    fn lost_tokens(
+    pub(crate) fn lost_tokens(
         &self,
         candidates: &[TokenId],
         is_lost: impl Fn(ProjectId, MemberRole) -> bool,
         now: Time,
     ) -> Vec<(ProjectId, ApiTokenRecord)> {
         let mut revoked = Vec::new();
-        for project in self.context.projects.all() {
+        // Whoever loses any role in a project also lacks the admin role there.
+        let affected = self.all().into_iter();
+        for project in affected.filter(|it| is_lost(it.id, MemberRole::Admin)) {
             let mut valid = project.directory.read().api_tokens();
             valid.retain(|it| it.is_good(now));
             let (mut lost, kept): (Vec<_>, Vec<_>) = valid.into_iter().partition(|it| {
@@ -106,14 +122,6 @@ impl ProjectFleet<'_> {
             }
         }
         revoked
-    }
-
-    fn keeps_admin_token(&self, revoked: &[(ProjectId, ApiTokenRecord)], now: Time) -> bool {
-        let tokens = self.directory.read().api_tokens();
-        let mut admins = tokens
-            .iter()
-            .filter(|it| it.role == Role::Admin && it.is_good(now));
-        admins.any(|token| revoked.iter().all(|(_, it)| it.id != token.id))
     }
 }
 

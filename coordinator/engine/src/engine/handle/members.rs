@@ -5,11 +5,12 @@ use std::sync::Arc;
 use vigilmon_common::account::{
     Account, AccountError, Accounts, Email, Member, MemberRole, Update,
 };
-use vigilmon_common::id::ProjectId;
+use vigilmon_common::id::{ProjectId, TokenId};
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::email::removal_warning;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::time::Time;
+use vigilmon_store::ApiTokenRecord;
 
 use super::Handle;
 use super::accounts::new_secret;
@@ -71,6 +72,21 @@ impl Handle {
             }
         }
         warnings
+    }
+
+    /// Those of the `candidates` that [`Self::remove_member`] would revoke.
+    pub fn tokens_lost_on_removal(
+        &self,
+        email: &Email,
+        candidates: &[TokenId],
+    ) -> Vec<ApiTokenRecord> {
+        let (accounts, now) = (self.context.accounts.read(), self.context.clock.now());
+        let Ok(update) = accounts.remove_member(self.project.id, email, now) else {
+            return Vec::new();
+        };
+        let is_lost = |project, role| accounts.loses_role(&update, project, email, role);
+        let lost = self.context.projects.lost_tokens(candidates, is_lost, now);
+        lost.into_iter().map(|(_, token)| token).collect()
     }
 
     /// The role of an active member of this project.

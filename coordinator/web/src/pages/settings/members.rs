@@ -33,6 +33,8 @@ struct Row {
     role: &'static str,
     is_invited: bool,
     is_self: bool,
+    /// The API tokens that a removal would revoke.
+    tokens: Vec<String>,
     /// How a removal would affect channels.
     warnings: Vec<String>,
 }
@@ -58,12 +60,16 @@ impl MembersPage {
         let frame = Frame::new(pages, ctx, NAV_ITEM, "Members");
         let page_token = cursor.token();
         let listed = api::member::list(ctx, request!(ListMembersRequest { page_token })).await?;
+        let revoked_tokens = api::member::removal_preview(ctx);
         let row = |member: v1::Member| Row {
             role: role_name(member.role()),
             is_invited: member.state() == v1::MemberState::Invited,
             is_self: is_self(ctx, &member.email),
             warnings: Email::parse(&member.email)
                 .map(|email| without_remedies(&ctx.removal_warnings(&email)))
+                .unwrap_or_default(),
+            tokens: Email::parse(&member.email)
+                .map(|email| revoked_tokens(&email))
                 .unwrap_or_default(),
             email: member.email,
         };

@@ -132,6 +132,29 @@ fn admins_who_demote_themselves_leave_a_way_to_administer_the_project() {
 }
 
 #[test]
+fn the_confirmation_lists_exactly_the_tokens_that_a_removal_revokes() {
+    let up = Up::start(&options());
+    let (cli, operator) = (up.cli(), Visitor::operator(&up));
+    run(&cli, "project add acme");
+    let invite = "member invite dev@example.com --role editor";
+    Visitor::join(&up, &link(&cli, invite));
+    for line in [
+        "token add --role editor --label Dev@example.com",
+        "token add --role editor --label pipeline",
+        "--project acme token add --role viewer --label dev@example.com",
+    ] {
+        run(&cli, line);
+    }
+    let page = operator.get("/settings/members");
+    let page = page.shows(
+        "This revokes the editor token <code>Dev@example.com</code> in <code>default</code>.",
+    );
+    assert_eq!(page.body.matches("This revokes the").count(), 1);
+    let page = operator.post("/settings/members/remove", &[("email", DEV)]);
+    assert_eq!(page.body.matches("revoked the").count(), 1);
+}
+
+#[test]
 fn offboarding_an_admin_on_call_lists_their_tokens_channel_and_rotations() {
     let mail = MailServer::start();
     let up = Up::start(&options().smtp(&mail));
