@@ -16,6 +16,7 @@ use super::{FormErrors, NAV_ITEM, parse_role, role_name};
 use crate::pages::components::list::{Cursor, Paging};
 use crate::pages::forms::fields::sentences;
 use crate::pages::forms::form_page::field_problems;
+use crate::pages::forms::saved;
 use crate::pages::project_path::LeavesProject;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
@@ -138,10 +139,20 @@ pub(crate) async fn set_role(
         Ok(member) => member.warnings,
         Err(error) => return rejected(&pages, &ctx, &render_mode, error).await,
     };
-    if !loses_access && !warnings.is_empty() {
+    if loses_access {
+        let frame = Frame::new(&pages, &ctx, NAV_ITEM, "Members");
+        return Ok(saved::respond(
+            frame,
+            &render_mode,
+            "Role changed",
+            "/",
+            warnings,
+        ));
+    }
+    if !warnings.is_empty() {
         return warned(&pages, &ctx, &render_mode, &warnings).await;
     }
-    Ok(see_other(if loses_access { "/" } else { LIST }))
+    Ok(see_other(LIST))
 }
 
 pub(crate) async fn remove(

@@ -126,7 +126,8 @@ fn admins_who_demote_themselves_leave_a_way_to_administer_the_project() {
     }
     let invitation = link(&lasting, "member invite second@example.com --role admin");
     Visitor::join(&up, &invitation);
-    dev.post("/settings/members/role", &demotion).expect(303);
+    let page = dev.post("/settings/members/role", &demotion);
+    page.shows("revoked the admin token").shows("expiring");
     run(&lasting, "token list");
     fails(&expiring, "token list", 5);
 }
