@@ -103,6 +103,12 @@ impl Browser {
         self.command("forward", &json!({}));
     }
 
+    /// Presses Reload.
+    #[track_caller]
+    pub fn reload(&self) {
+        self.command("refresh", &json!({}));
+    }
+
     /// Evaluates a JavaScript expression. If a navigation interrupts it, it runs again in the new page.
     #[track_caller]
     pub fn eval(&self, expression: &str) -> Value {
@@ -137,6 +143,18 @@ impl Browser {
         let id = found.as_object().and_then(|found| found.values().next());
         let id = id.and_then(Value::as_str).expect("an element has an id");
         self.command(&format!("element/{id}/click"), &json!({}));
+    }
+
+    /// Clicks twice, slowly enough for a navigation to start in between. The mouse does not move in
+    /// between, because WebKit's driver would wait for that navigation.
+    #[track_caller]
+    pub fn double_click(&self, selector: &str) {
+        let element = format!("document.querySelector({})", json!(selector));
+        self.eval(&format!("{element}.scrollIntoView({{ block: 'center' }})"));
+        self.hover(selector);
+        let click = ["pointerDown", "pointerUp"].map(|it| json!({ "type": it, "button": 0 }));
+        let pause = [json!({ "type": "pause", "duration": 400 })];
+        self.pointer("mouse", &[&click[..], &pause, &click].concat());
     }
 
     /// Clicks the start of a text whose center may be a link.

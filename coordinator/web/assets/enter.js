@@ -1,2 +1,2 @@
 // Completes the sign-in. Link scanners run no scripts, so they do not consume the link.
-document.getElementById("enter").submit();
+document.getElementById("enter").requestSubmit();

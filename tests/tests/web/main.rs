@@ -26,6 +26,7 @@ mod notices;
 mod overview;
 mod periods;
 mod quick_start;
+mod repeated_submissions;
 mod reports;
 mod response_times;
 mod rotations;
