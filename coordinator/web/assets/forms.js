@@ -9,6 +9,7 @@ const DURATION = /^(?:(\d+)d)?(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s?)?$/;
 const UNITS = [["d", 86400], ["h", 3600], ["m", 60], ["s", 1]];
 const SEPARATOR = /[\n&:=]/;
 const CHECKBOXES_MAX = 8;
+const ADD_ALL_MAX = 20;
 const COLOUR = /[0-9a-f]{6}/i;
 // The placeholder of a stored secret: a whole value, or that of a header, password or query parameter.
 const STORED_SECRET = /(?<=^|[:=] ?)…(?=$|[\n&])/g;
@@ -198,21 +199,27 @@ for (const list of document.querySelectorAll('textarea[data-script="entries"]'))
 for (const offered of document.querySelectorAll("[data-adds-to]")) {
   const list = document.getElementById(offered.dataset.addsTo);
   const names = [...offered.querySelectorAll("li")];
+  const available = () => names.filter((item) => !item.hidden);
+  const add = (items, next) => {
+    list.value = [list.value.trimEnd(), ...items.map((item) => item.textContent)].filter(Boolean).join("\n");
+    list.dispatchEvent(new Event("input"));
+    (next?.firstChild ?? (list.hidden ? list.parentElement.querySelector(".entry-rows > button") : list)).focus();
+  };
+  const all = made("button", { type: "button", textContent: "Add all" });
+  all.addEventListener("click", () => add(available()));
+  if (list.dataset.script === "entries") offered.append(all);
   const show = () => {
     // An entry is [GROUP/]NAME[=PUBLIC NAME], or NAME+NAME in a rotation.
     const entries = list.value.split("\n").flatMap((line) => line.split("=")[0].replace(GROUP, "").split("+"));
     const listed = new Set(entries.map((name) => name.trim()));
     for (const item of names) item.hidden = listed.has(item.textContent);
-    offered.hidden = names.every((item) => item.hidden);
+    const count = available().length;
+    offered.hidden = count === 0;
+    all.hidden = count < 2 || count > ADD_ALL_MAX;
   };
   for (const item of names) {
     const button = made("button", { type: "button", textContent: item.textContent });
-    button.addEventListener("click", () => {
-      const next = names.slice(names.indexOf(item) + 1).find((other) => !other.hidden);
-      list.value = [list.value.trimEnd(), item.textContent].filter(Boolean).join("\n");
-      list.dispatchEvent(new Event("input"));
-      (next?.firstChild ?? (list.hidden ? list.parentElement.querySelector(".entry-rows > button") : list)).focus();
-    });
+    button.addEventListener("click", () => add([item], names.slice(names.indexOf(item) + 1).find((other) => !other.hidden)));
     item.replaceChildren(button);
   }
   list.addEventListener("input", show);

@@ -127,6 +127,7 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     browser.press(".empty .button");
     wait_for_heading(&browser, "New status page");
     fill(&browser, &[("title", "Our shop"), ("name", "shop")]);
+    browser.press(".offered li button");
     browser.press("#form button.main");
     wait_for_heading(&browser, "Our shop");
     let reader = Browser::start();

@@ -14,6 +14,7 @@ use vigilmon_tests::{namespaces, wait};
 use crate::dashboard::{WAIT_TIMEOUT, wait_for_text};
 use crate::forms::wait_for_heading;
 use crate::heartbeats::{add, fill, status_is};
+use crate::status_pages_form::ADD_ALL;
 
 /// An untrusted project can check only public addresses. This one is on the loopback interface of the
 /// test's network namespace.
@@ -172,6 +173,7 @@ fn an_outage_is_reported_and_acknowledged(fixture: &SignUpFixture, browser: &Bro
 fn a_status_page_is_published(fixture: &SignUpFixture, browser: &Browser) {
     browser.open(&fixture.url("/new/status-page"));
     fill(browser, &[("title", "Shop status"), ("name", "shop")]);
+    browser.press(ADD_ALL);
     browser.press("#form button.main");
     wait_for_heading(browser, "Shop status");
     let url = browser.text("#page-url");

@@ -12,6 +12,8 @@ use crate::dashboard::{
 };
 use crate::heartbeats::fill;
 
+pub(crate) const ADD_ALL: &str = ".offered > button";
+
 /// Fills in a field and fires its `input` event, as typing does.
 fn write(browser: &Browser, field: &str, text: &str) {
     fill(browser, &[(field, text)]);
@@ -54,6 +56,7 @@ fn expand_details(browser: &Browser) {
 fn create_page(up: &Up, browser: &Browser, title: &str) {
     browser.open(&up.url("/new/status-page"));
     write(browser, "title", title);
+    browser.press(ADD_ALL);
     browser.press("#form button.main");
     wait_for_heading(browser, title);
 }
@@ -74,6 +77,9 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     browser.press(".empty .button");
     wait_for_heading(&browser, "New status page");
     assert_eq!(browser.eval("document.activeElement.id"), "title");
+    assert_eq!(value(&browser, "monitors"), "");
+    browser.press(".offered li button");
+    browser.press(ADD_ALL);
     assert_eq!(value(&browser, "monitors"), "demo-api\ndemo-shop\ndemo-job");
 
     // The name follows the title until somebody types one.
@@ -86,6 +92,7 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     // A monitor that is removed from the list is suggested again.
     write(&browser, "monitors", "Core/demo-api=Public API\ndemo-job");
     assert_eq!(browser.text(".offered ul").trim(), "demo-shop");
+    assert!(!browser.text(".offered").contains("Add all"));
     browser.press(".offered li:not([hidden]) button");
     let entries = "Core/demo-api=Public API\ndemo-job\ndemo-shop";
     assert_eq!(value(&browser, "monitors"), entries);

@@ -3,7 +3,7 @@
 use axum::extract::{Path, State};
 use vigilmon_api::api;
 use vigilmon_api::api::status_page::{create, update, validate_create, validate_update};
-use vigilmon_api::api::{Editor, Resources, Viewer};
+use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::keys::STATUS_PAGE;
 use vigilmon_proto::v1;
@@ -11,12 +11,10 @@ use vigilmon_proto::v1;
 use super::selection::add_selected;
 use super::{LIST, path};
 use crate::pages::components::params::Params;
-use crate::pages::forms::fields::{Form, FormValues, Group, Layout, field_layout, watched_names};
+use crate::pages::forms::fields::{Form, FormValues, Group, Layout, field_layout};
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
 
-/// A new page shows all monitors and heartbeats, unless there are more than this.
-const PROPOSED_MAX: usize = 20;
 /// The field that lists the page's entries.
 const ENTRIES: &str = "monitors";
 const PASSWORD: &str = "password";
@@ -104,7 +102,6 @@ pub(crate) async fn new(
     let request = form_request(&pages, &ctx, render_mode, edited.transpose()?);
     let mut values = match &request.mode {
         FormMode::Edited(stored) => request.filled(stored),
-        FormMode::New { .. } if params.one("monitor").is_empty() => proposal(&ctx.resources()),
         FormMode::New { .. } => FormValues::default(),
     };
     let mut entries = values.lines(ENTRIES);
@@ -115,15 +112,6 @@ pub(crate) async fn new(
     } else {
         request.respond(&values, &problems)
     })
-}
-
-fn proposal(directory: &Resources) -> FormValues {
-    let mut values = FormValues::default();
-    let names: Vec<String> = watched_names(directory).take(PROPOSED_MAX + 1).collect();
-    if names.len() <= PROPOSED_MAX {
-        values.set_lines(ENTRIES, names);
-    }
-    values
 }
 
 pub(crate) async fn add(
