@@ -8,6 +8,7 @@ const ENTRY = /^(?:([^=]*)[/])?([^=]*)(?:=(.*))?$/;
 const DURATION = /^(?:(\d+)d)?(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s?)?$/;
 const UNITS = [["d", 86400], ["h", 3600], ["m", 60], ["s", 1]];
 const SEPARATOR = /[\n&:=]/;
+const BASE64_PADDING = /=+$/;
 const CHECKBOXES_MAX = 8;
 const ADD_ALL_MAX = 20;
 const COLOUR = /[0-9a-f]{6}/i;
@@ -38,8 +39,9 @@ function wrong(field, text) {
 document.addEventListener("paste", ({ target, clipboardData }) => {
   const caret = target.selectionStart;
   if (typeof caret !== "number" || caret !== target.selectionEnd) return;
+  const pasted = clipboardData.getData("text").trimEnd().replace(BASE64_PADDING, "");
   // This may be a further header or parameter. The server rejects a secret that still has the placeholder.
-  if (target.value !== "…" && SEPARATOR.test(clipboardData.getData("text").trimEnd())) return;
+  if (target.value !== "…" && SEPARATOR.test(pasted)) return;
   for (const { index } of target.value.matchAll(STORED_SECRET)) {
     if (caret === index || caret === index + 1) target.setSelectionRange(index, index + 1);
   }

@@ -321,11 +321,21 @@ fn forms_propose_a_grace_period_and_a_time_zone_and_fit_a_phone() {
 }
 
 #[test]
-fn pasting_replaces_a_stored_secret() {
+fn pasting_replaces_a_stored_secret_in_chromium() {
+    pasting_replaces_a_stored_secret(&Browser::start());
+}
+
+#[test]
+fn pasting_replaces_a_stored_secret_in_webkit() {
+    pasting_replaces_a_stored_secret(&Browser::start_webkit());
+}
+
+fn pasting_replaces_a_stored_secret(browser: &Browser) {
     const OLD: &str = "0123456789abcdef0123456789abcdef";
     const NEW: &str = "fedcba9876543210fedcba9876543210";
+    const BASE64: &str = "bmv3a2v5mq==";
     let up = Up::start(&Options::new());
-    let (cli, browser) = (up.cli(), Browser::start());
+    let cli = up.cli();
     let (url, header) = ("http://127.0.0.1:1/", format!("X-Api-Key: {OLD}"));
     cli.ok(&["monitor", "add", "api", "--http", url, "--header", &header]);
     // With an open incident, a new key would be saved with a warning page.
@@ -338,12 +348,15 @@ fn pasting_replaces_a_stored_secret() {
             browser.eval("location.pathname.endsWith('/edit')") == false
         });
     };
-    sign_in(&up, &browser, &[]);
-    browser.open(&up.url("/new/monitor/http"));
-    browser.press("#name");
-    browser.type_keys(NEW);
-    browser.type_shortcut('a');
-    browser.type_shortcut('x');
+    sign_in(&up, browser, &[]);
+    let copy = |text: &str| {
+        browser.open(&up.url("/new/monitor/http"));
+        browser.press("#name");
+        browser.type_keys(text);
+        browser.type_shortcut('a');
+        browser.type_shortcut('x');
+    };
+    copy(NEW);
 
     for (form, field) in [
         ("/alerts/channels/duty/edit", "input[name^=pagerduty]"),
@@ -371,6 +384,15 @@ fn pasting_replaces_a_stored_secret() {
     assert_eq!(headers, "x-api-key: …\nX-Z: 1");
     save();
     assert!(exported().contains("x-z") && exported().matches(NEW).count() == 2);
+
+    // The padding of a key is not the separator of a parameter.
+    copy(BASE64);
+    browser.open(&up.url("/monitors/api/edit"));
+    browser.press("#http-header");
+    browser.eval("(it => it.selectionStart = it.selectionEnd = it.value.indexOf('…') + 1)(document.activeElement)");
+    browser.type_shortcut('v');
+    save();
+    assert!(exported().contains(BASE64) && exported().matches(NEW).count() == 1);
 }
 
 #[test]

@@ -37,7 +37,7 @@ pub(crate) use layout::{
     ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, LABELS, Layout, NOTIFY, Values, field_layout,
 };
 use password::PasswordInput;
-use secrets::{has_leftover_mask, without_secret};
+use secrets::{has_leftover_mask, trim_mask, without_secret};
 
 /// The group for keys that a layout does not list.
 pub(crate) const ADVANCED_GROUP: &str = "Advanced";
@@ -476,7 +476,11 @@ impl<M: Default + 'static> Form<M> {
             let widget = Widget::of(leaf.key, field_layout);
             let mut texts = values.texts(&leaf.path, widget, leaf.key);
             let kept = stored.map(|stored| leaf.key.texts(stored));
+            // A password input never shows the placeholder.
+            let shows_mask = stored.is_some()
+                && field_layout.is_none_or(|field| field.values != Values::Password);
             for text in &mut texts {
+                trim_mask(leaf.key, text);
                 if field_layout.is_some_and(|field| field.in_seconds) {
                     *text = with_unit(text);
                 }
@@ -485,7 +489,7 @@ impl<M: Default + 'static> Form<M> {
                     kept.find(|kept| form_values::normalize_line_endings(kept) == *text)
                 {
                     text.clone_from(kept);
-                } else if stored.is_some() && has_leftover_mask(leaf.key, text) {
+                } else if shows_mask && has_leftover_mask(leaf.key, text) {
                     let remedy = format!("remove the {MASK} that stands for the stored value");
                     problems.add(&leaf.path, "the new value contains the placeholder", remedy);
                 }

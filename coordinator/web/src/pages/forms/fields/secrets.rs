@@ -17,13 +17,27 @@ pub(super) fn without_secret<M>(key: &Key<M>, text: String) -> String {
     }
 }
 
-/// Whether a new secret was entered next to the placeholder, instead of replacing it.
+/// Removes whitespace around the placeholder, which would turn it into a new secret. Other secrets keep theirs.
+pub(super) fn trim_mask<M>(key: &Key<M>, text: &mut String) {
+    if let Some((name, secret)) = split_at_secret(key, text)
+        && secret.trim() == MASK
+    {
+        *text = format!("{name}{MASK}");
+    }
+}
+
+/// Whether a new secret was entered next to the placeholder, instead of replacing it. In a body or a URL,
+/// the character may be meant literally, so it counts only at the start or end of a secret.
 pub(super) fn has_leftover_mask<M>(key: &Key<M>, text: &str) -> bool {
     let is_joined = |it: &str| it.trim() != MASK && (it.starts_with(MASK) || it.ends_with(MASK));
     let query = text
         .split_once('?')
         .filter(|_| key.syntax == Syntax::WebUrl);
-    split_at_secret(key, text).is_some_and(|(_, secret)| is_joined(secret))
+    let is_in_secret = |(_, secret): (&str, &str)| match key.value {
+        ValueType::Body(_) | ValueType::SecretBody(_) => is_joined(secret.trim()),
+        _ => secret != MASK && secret.contains(MASK),
+    };
+    split_at_secret(key, text).is_some_and(is_in_secret)
         || query.is_some_and(|(_, query)| query.split(['&', '=']).any(is_joined))
 }
 
@@ -39,11 +53,12 @@ fn split_at_secret<'a, M>(key: &Key<M>, text: &'a str) -> Option<(&'a str, &'a s
         ValueType::RequestHeaders(_) => {
             let (name, value) = text.split_once(':')?;
             let value = value.trim_start();
-            let is_secret = value.starts_with(MASK) || is_masked_header(name.trim(), value);
+            let is_secret = value.contains(MASK) || is_masked_header(name.trim(), value);
             is_secret.then(|| text.split_at(text.len() - value.len()))
         }
         ValueType::Body(_) if key.syntax == Syntax::RequestBody => {
-            let is_secret = text.starts_with(MASK) || is_masked_body(text.trim_end_matches(MASK));
+            let is_secret =
+                text.trim_start().starts_with(MASK) || is_masked_body(text.trim_end_matches(MASK));
             is_secret.then_some(("", text))
         }
         _ => None,

@@ -318,7 +318,7 @@ fn the_placeholder_is_never_stored_as_part_of_a_secret() {
             .count()
     }
     let (pager, http) = (form(&CHANNEL, "pushover"), form(&MONITOR, "http"));
-    for (typed, expected) in [("…new", 1), ("new…", 1), ("… ", 0), ("…", 0), ("n…w", 0)] {
+    for (typed, expected) in [("…new", 1), ("new…", 1), ("… ", 0), ("…", 0), ("n…w", 1)] {
         assert_eq!(
             errors(&pager, "pushover.token", "…", typed),
             expected,
@@ -328,6 +328,11 @@ fn the_placeholder_is_never_stored_as_part_of_a_secret() {
     for (path, stored, typed, expected) in [
         ("http.basic", "ci:…", "ci:…new", 1),
         ("http.basic", "ci:…", "build:…", 0),
+        ("http.basic", "ci:…", "ci: …new", 1),
+        ("http.header", "cookie: …", "cookie: session=…; lang=de", 1),
+        ("http.header", "x-a: …", "x-a: a…b", 1),
+        ("http.header", "x-a: a…b", "x-a: a…b\nx-b: 1", 0),
+        ("http.body", "…", r#"{"password":"a…b"}"#, 0),
         ("http.header", "X-Api-Key: …", "X-Api-Key:…new", 1),
         ("http.header", "X-Verify: …", "X-Verify: …new", 1),
         ("http.body", "…", "…{}", 1),
@@ -337,7 +342,7 @@ fn the_placeholder_is_never_stored_as_part_of_a_secret() {
             "http.header",
             "X-Api-Key: …",
             "X-Api-Key: …\nX-Note: wait…",
-            0,
+            1,
         ),
         (
             "http.url",
@@ -353,5 +358,27 @@ fn the_placeholder_is_never_stored_as_part_of_a_secret() {
         ),
     ] {
         assert_eq!(errors(&http, path, stored, typed), expected, "{typed}");
+    }
+}
+
+#[test]
+fn whitespace_around_the_placeholder_keeps_the_stored_secret() {
+    for (kind, path, typed, expected) in [
+        ("redis", "redis.password", "… ", "…"),
+        ("redis", "redis.password", "\u{a0}…", "…"),
+        ("redis", "redis.password", " new ", " new "),
+        ("http", "http.basic", "ci: … ", "ci:…"),
+        ("http", "http.basic", "ci: new ", "ci: new "),
+        ("http", "http.body", " …\n", "…"),
+        ("multistep", "multistep.secret", "key= … ", "key=…"),
+    ] {
+        let form = form(&MONITOR, kind);
+        let (mut values, mut problems) = (FormValues::default(), Problems::none());
+        values.set(path, typed);
+        let stored = v1::MonitorSpec::default();
+        let spec = form.read(&values, Some(&stored), &mut problems);
+        let leaf = form.leaves().into_iter().find(|leaf| leaf.path == path);
+        assert_eq!(leaf.unwrap().key.texts(&spec), [expected]);
+        assert_eq!(problems.to_string(), "");
     }
 }
