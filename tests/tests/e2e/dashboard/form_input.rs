@@ -145,3 +145,27 @@ fn a_field_that_selects_by_label_lists_the_labels_of_the_project() {
     ok(&cli, &format!("heartbeat add more --every 25h{labels}"));
     assert_hints("k8=v, service=shop, …");
 }
+
+#[test]
+fn every_form_reads_quotes_commas_and_spaces_in_labels() {
+    let (up, user) = start();
+    let cli = up.cli();
+    ok(&cli, "channel add hook --webhook http://127.0.0.1:1/");
+    let labels = ("labels", "squad=\"net\"\r\nteam=web, env=prod\r\ntier = 1");
+    let expected = serde_json::json!({"squad": "net", "team": "web", "env": "prod", "tier": "1"});
+    for (resource, path, field) in [
+        (
+            "monitor",
+            "/new/monitor/http",
+            ("http.url", "http://127.0.0.1:1/"),
+        ),
+        ("heartbeat", "/heartbeats/new", ("every", "25h")),
+        ("route", "/new/route", ("to", "hook")),
+        ("silence", "/new/silence", ("for", "1h")),
+    ] {
+        user.post(path, &[("name", resource), field, labels])
+            .expect(303);
+        let stored = cli.rows(&[resource, "list"]).remove(0);
+        assert_eq!(stored["labels"], expected, "{resource}");
+    }
+}
