@@ -50,6 +50,8 @@ pub struct Row {
     pub name: String,
     /// The settings, or the reason why the row is invalid.
     pub entry: Result<Entry, String>,
+    /// Whether it has a value in a column that is not imported. The list has the warning.
+    pub loses_values: bool,
 }
 
 /// Parses a list or a table.
@@ -90,13 +92,24 @@ pub fn split(text: &str) -> Vec<String> {
 }
 
 impl List {
-    fn add(&mut self, line: usize, name: &str, entry: Result<Entry, String>) -> Result<(), String> {
+    fn add(
+        &mut self,
+        line: usize,
+        name: &str,
+        entry: Result<Entry, String>,
+    ) -> Result<&mut Row, String> {
         if self.rows.len() == ROWS_MAX {
             return Err(format!("it has more than {ROWS_MAX} rows; split the file"));
         }
         let name = name.replace(char::is_whitespace, " ");
-        self.rows.push(Row { line, name, entry });
-        Ok(())
+        let index = self.rows.len();
+        self.rows.push(Row {
+            line,
+            name,
+            entry,
+            loses_values: false,
+        });
+        Ok(&mut self.rows[index])
     }
 
     fn derive_names(&mut self) {

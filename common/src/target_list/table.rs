@@ -13,6 +13,8 @@ const HEADER_LINES_MAX: usize = 50;
 const COLUMNS_MAX: usize = 1_000;
 /// A lower interval without a unit is as likely to be minutes as seconds.
 const SECONDS_MIN: f64 = 30.0;
+const SECONDS: (&str, &str) = ("seconds", "s");
+const MILLISECONDS: (&str, &str) = ("milliseconds", "ms");
 
 pub(super) struct Header {
     /// From 1.
@@ -112,7 +114,10 @@ pub(super) fn read(text: &str, header: &Header, list: &mut List) -> Result<(), S
                 continue;
             }
         };
-        filled.extend((0..values.len()).filter(|index| !values[*index].is_empty()));
+        let with_value = (0..values.len()).filter(|index| is_value(unquoted(&values[*index])));
+        let mut unknown = with_value.clone();
+        let loses_values = unknown.any(|index| !positions.values().any(|it| *it == index));
+        filled.extend(with_value);
         let cell = |(column, index): (&Column, &usize)| {
             let value = values.get(*index)?.as_str();
             // Quotes can be part of a keyword.
@@ -121,19 +126,15 @@ pub(super) fn read(text: &str, header: &Header, list: &mut List) -> Result<(), S
             } else {
                 unquoted(value)
             };
-            (!matches!(value, "" | "-" | "N/A" | "n/a" | "NULL")).then_some((*column, value))
+            is_value(value).then_some((*column, value))
         };
         cells.values = positions.iter().filter_map(cell).collect();
         let name = cells.get(Column::Name).unwrap_or_default();
-        let interval = cells.get(Column::Interval).and_then(super::entry::number);
-        let entry = match interval.filter(|it| is_ambiguous(*it)).zip(unitless_title) {
-            Some((number, title)) => Err(format!(
-                "the interval `{number}` can be seconds or minutes; write `{number}s` or \
-                 `{number}m`, or rename the column to `{title} (s)` or `{title} (min)`"
-            )),
-            None => Entry::read(&cells),
-        };
-        list.add(*line, name, entry)?;
+        let entry = Entry::read(&cells);
+        let is_heartbeat = entry.as_ref().is_ok_and(|it| it.check.is_none());
+        let ambiguity = unitless_title.and_then(|title| ambiguity(&cells, title, is_heartbeat));
+        let row = list.add(*line, name, ambiguity.map_or(entry, Err))?;
+        row.loses_values = loses_values;
     }
     for index in filled {
         let message = match header.titles[index].as_str() {
@@ -149,6 +150,27 @@ pub(super) fn read(text: &str, header: &Header, list: &mut List) -> Result<(), S
     Ok(())
 }
 
+fn is_value(cell: &str) -> bool {
+    !matches!(cell, "" | "-" | "N/A" | "n/a" | "NULL")
+}
+
+/// The error for an interval that is plausible in two units, in a column whose title has none.
+fn ambiguity(cells: &Cells<'_>, title: &str, is_heartbeat: bool) -> Option<String> {
+    let number = super::entry::number(cells.get(Column::Interval)?).filter(|it| *it > 0.0)?;
+    let is_millis = cells.units.get(&Column::Interval) == Some(&1);
+    let (unit, symbol, value) = if is_ambiguous(number) {
+        ("minutes", "min", format!("{number}m"))
+    } else if is_millis && (is_heartbeat || is_ambiguous(number / 1_000.0)) {
+        ("milliseconds", "ms", format!("{}s", number / 1_000.0))
+    } else {
+        return None;
+    };
+    Some(format!(
+        "the interval `{number}` can be seconds or {unit}; write `{number}s` or `{value}`, or \
+         rename the column to `{title} (s)` or `{title} ({symbol})`"
+    ))
+}
+
 fn is_ambiguous(interval: f64) -> bool {
     interval > 0.0 && interval < SECONDS_MIN
 }
@@ -159,33 +181,37 @@ fn unit(column: Column, title: &str, index: usize, records: &[Record], list: &mu
         return unit;
     }
     let numbers = records.iter().filter_map(|(line, record)| {
-        let number = super::entry::number(record.as_ref().ok()?.get(index)?)?;
+        let number = super::entry::number(unquoted(record.as_ref().ok()?.get(index)?))?;
         (number > 0.0).then_some((line, number))
     });
     let (mut first, mut are_thousands, mut may_be_minutes) = (None, true, false);
+    let mut like_millis = None;
     for (line, number) in numbers {
         if column == Column::Interval && is_ambiguous(number) {
             may_be_minutes = true;
             continue;
         }
         first = first.or(Some((line, number)));
-        are_thousands &= number % 1_000.0 == 0.0;
+        let is_thousands = number % 1_000.0 == 0.0;
+        are_thousands &= is_thousands;
+        if is_thousands && !is_ambiguous(number / 1_000.0) {
+            like_millis = like_millis.or(Some((line, number)));
+        }
     }
-    match first {
+    match like_millis.or(first) {
         Some((line, number)) if may_be_minutes => list.warnings.push(format!(
             "numbers in the column `{title}` are read as seconds, such as `{number}` on line \
              {line}, but others look like minutes; rename the column to `{title} (s)` or \
              `{title} (min)`"
         )),
         Some((line, number)) if are_thousands => {
-            let seconds = format!("{number}s");
-            let span = duration::parse(&seconds).map_or(seconds.clone(), duration::format);
-            list.warnings.push(format!(
-                "numbers in the column `{title}` are read as seconds, so `{number}` on line {line} \
-                 is {span}, but as milliseconds it is {}s; rename the column to `{title} (s)` or \
-                 `{title} (ms)`",
-                number / 1_000.0
-            ));
+            let warning = both_readings(title, *line, number, [MILLISECONDS, SECONDS]);
+            list.warnings.push(warning);
+            return 1;
+        }
+        Some((line, number)) if like_millis.is_some() => {
+            let warning = both_readings(title, *line, number, [SECONDS, MILLISECONDS]);
+            list.warnings.push(warning);
         }
         Some(_) => list.notes.push(format!(
             "numbers in the column `{title}` are read as seconds; for minutes, rename it to \
@@ -194,6 +220,21 @@ fn unit(column: Column, title: &str, index: usize, records: &[Record], list: &mu
         None => {}
     }
     1_000
+}
+
+/// The warning about a number that is read in the first unit, but can have the second.
+fn both_readings(title: &str, line: usize, number: f64, units: [(&str, &str); 2]) -> String {
+    let [(used, span), (other, other_span)] = units.map(|(name, symbol)| {
+        let text = format!("{number}{symbol}");
+        (
+            name,
+            duration::parse(&text).map_or(text.clone(), duration::format),
+        )
+    });
+    format!(
+        "numbers in the column `{title}` are read as {used}, so `{number}` on line {line} is {span} \
+         ({other_span} as {other}); rename the column to `{title} (s)` or `{title} (ms)`"
+    )
 }
 
 fn reader(text: &str, delimiter: char) -> csv::Reader<&[u8]> {

@@ -66,19 +66,44 @@ fn durations_that_look_like_milliseconds_get_a_warning_instead_of_the_note() {
     for (title, second) in [("interval", "120000"), ("interval", "5m"), ("timeout", "")] {
         let list = list(title, second);
         let expected = format!(
-            "`60000` on line 2 is 16h40m, but as milliseconds it is 60s; rename the column to \
-             `{title} (s)` or `{title} (ms)`"
+            "read as milliseconds, so `60000` on line 2 is 1m (16h40m as seconds); \
+             rename the column to `{title} (s)` or `{title} (ms)`"
         );
         assert!(list.warnings[0].ends_with(&expected), "{list:?}");
         assert!(list.notes.is_empty() && list.rows[0].entry.is_ok());
     }
-    for (title, second, notes) in [
-        ("interval", "300", 1),
-        ("interval (s)", "120000", 0),
-        ("interval (ms)", "120000", 0),
+    let mixed = list("interval", "1500").warnings.concat();
+    assert!(mixed.contains("is 16h40m (1m as milliseconds)"), "{mixed}");
+    let plain = parse("name,url,interval\na,http://a/,300\nb,http://b/,3000\n").unwrap();
+    assert_eq!((plain.warnings.len(), plain.notes.len()), (0, 1));
+    for title in ["interval (s)", "interval (ms)"] {
+        let list = list(title, "120000");
+        assert_eq!((list.warnings.len(), list.notes.len()), (0, 0));
+    }
+}
+
+#[test]
+fn thousands_are_milliseconds_unless_seconds_are_plausible() {
+    for (title, kind, value, expected) in [
+        ("interval", "http", "30000", Ok(30)),
+        ("interval", "http", " \"120000\"", Ok(120)),
+        ("interval", "http", "3000s", Ok(3_000)),
+        ("interval", "http", "29000", Err("`29000s` or `29s`")),
+        ("interval", "push", "2592000", Err("`2592000s` or `2592s`")),
+        ("interval", "push", "1h", Ok(3_600)),
+        ("interval (s)", "push", "3000", Ok(3_000)),
+        ("interval (ms)", "http", "3000", Ok(3)),
+        ("timeout", "http", "3000", Ok(3)),
     ] {
-        let list = list(title, second);
-        assert_eq!((list.warnings.len(), list.notes.len()), (0, notes));
+        let mut list = parse(&format!("url,type,{title}\nhttp://a/,{kind},{value}\n")).unwrap();
+        match (list.rows.remove(0).entry, expected) {
+            (Ok(entry), Ok(seconds)) => {
+                let span = entry.every.or(entry.timeout).unwrap();
+                assert_eq!(span.as_secs(), seconds, "{title}: {value}");
+            }
+            (Err(reason), Err(advice)) => assert!(reason.contains(advice), "{reason}"),
+            other => panic!("{title}: {value}: {other:?}"),
+        }
     }
 }
 

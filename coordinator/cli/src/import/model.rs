@@ -134,6 +134,8 @@ pub(crate) struct Object {
     pub(super) references: Vec<(&'static str, Id)>,
     pub(super) entries: Vec<PageEntry>,
     pub(super) warnings: Vec<String>,
+    /// Whether it lost a value that only a warning about the whole import reports.
+    pub(super) loses_values: bool,
     /// Why it is not imported.
     pub(super) skipped: Option<String>,
 }
@@ -157,6 +159,7 @@ impl Object {
             references: Vec::new(),
             entries: Vec::new(),
             warnings: Vec::new(),
+            loses_values: false,
             skipped: None,
         }
     }

@@ -291,6 +291,15 @@ fn identical_warnings_share_a_line() {
 }
 
 #[test]
+fn a_row_with_a_value_in_an_unknown_column_counts_as_changed() {
+    let table = "id,url,expected\n1,http://a/,\n2,http://b/,N/A\n3,http://c/,ok\n4,http://d/,ok\n";
+    let finished = finish(super::list::import(table).unwrap());
+    let summary = "2 imported exactly, 2 imported with changes";
+    assert!(finished.summary.contains(summary), "{}", finished.summary);
+    assert_eq!(finished.warnings, ["the column `expected` is not imported"]);
+}
+
+#[test]
 fn warnings_about_an_address_are_reported_at_import() {
     let list = "postgres://db?host=a\nredis://hunter2@cache\nhttp://me:1/hunter2@web\nnonsense\n";
     let finished = finish(super::list::import(list).unwrap());
