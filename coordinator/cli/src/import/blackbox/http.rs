@@ -2,7 +2,7 @@
 
 use super::literal::{Extent, Literal};
 use super::scrape::Probe;
-use super::{connection, is_set, is_true, nonempty, strings, target_text, warn_unsupported};
+use super::{connection, is_true, nonempty, strings, target_text, warn_unsupported};
 use crate::import::statuses::Statuses;
 use crate::import::{Object, Value, pattern, units};
 
@@ -142,7 +142,8 @@ fn authentication(monitor: &mut Object, settings: &Value) {
     let basic = settings.get("basic_auth");
     let uses_files = warn_file(monitor, basic, "username_file", "basic")
         | warn_file(monitor, basic, "password_file", "basic");
-    if is_set(basic) && !uses_files {
+    let login = nonempty(basic.get("username")).or(nonempty(basic.get("password")));
+    if login.is_some() && !uses_files {
         monitor
             .options
             .set("basic", pair(basic, "username", "password"));

@@ -53,6 +53,20 @@ fn the_exporters_defaults_are_explicit() {
 }
 
 #[test]
+fn a_login_that_looks_like_a_boolean_is_imported() {
+    for (login, expected) in [
+        ("username: 'off', password: 'off'", json!("off:off")),
+        ("username: 'no'", json!("no:")),
+        ("password: 'false'", json!(":false")),
+        ("username: ''", json!(null)),
+    ] {
+        let module = format!("{{prober: http, http: {{basic_auth: {{{login}}}}}}}");
+        let (monitor, _) = probe(&module, "https://example.com");
+        assert_eq!(monitor["http"]["basic"], expected, "{login}");
+    }
+}
+
+#[test]
 fn relabeling_selects_the_module_target_and_labels() {
     let finished = import_jobs(
         r"
