@@ -11,6 +11,7 @@ use standardwebhooks::Webhook;
 use tokio::runtime::Handle;
 use url::{Host, Url};
 use vigilmon_common::address::{AddressPolicy, Denied};
+use vigilmon_common::monitor::web_login_defect;
 use vigilmon_common::name::{InvalidName, Name};
 use vigilmon_common::notify::channel::Sealed;
 use vigilmon_common::notify::email::addresses;
@@ -79,7 +80,10 @@ impl Checker {
                     true => "prefix it with https://, or with http:// if the server has no TLS",
                     false => remedy,
                 };
-                problems.add(&field, "is not a valid URL", remedy);
+                match web_login_defect(text) {
+                    Some((message, remedy)) => problems.add(&field, message, remedy),
+                    None => problems.add(&field, "is not a valid URL", remedy),
+                }
                 return Err(problems);
             }
         };

@@ -1,7 +1,12 @@
 //! Recognizes a URL whose password has an unencoded `/`, `?` or `#`. A URL parser reads the username
 //! as the host, and the start of the password as the port.
 
-/// The warning about such a URL. It can also be valid, so it is not rejected.
+use url::{ParseError, Url};
+
+/// The remedy for reserved characters in a login.
+const ESCAPES: &str = "encode the username and password, using %40 for @, %2F for /, %3F for ?, %23 for # and %25 for %";
+
+/// The warning about such a URL of a monitor. It can also be valid, so it is not rejected.
 pub const MISREAD_LOGIN: &str = "the `@` in the URL is not read as the end of a login, so the text \
     before it is not secret; if it is a password, percent-encode it (`/` as %2F, `?` as %3F, `#` \
     as %23), and otherwise write `@` as %40";
@@ -19,6 +24,31 @@ pub fn has_misread_login(url: &str) -> bool {
         let port = host.rsplit_once(':').map(|(_, port)| port.parse::<u16>());
         port.is_some_and(|it| it.is_ok()) || (has_port(authority) && !is_usual && !host.is_empty())
     })
+}
+
+/// The message and remedy if the text before the last `@` has a `/`, `?` or `#`. This suffices for a
+/// URL that cannot have an `@` after its host. Neither quotes the URL.
+#[must_use]
+pub fn login_defect(url: &str) -> Option<(String, &'static str)> {
+    let (login, _) = url.split_once("://")?.1.rsplit_once('@')?;
+    let sign = login.chars().find(|c| matches!(c, '/' | '?' | '#'))?;
+    Some((
+        format!("contains `{sign}` in the username or password"),
+        ESCAPES,
+    ))
+}
+
+/// Like [`login_defect`], for a URL whose path or query can have an `@`.
+#[must_use]
+pub fn web_login_defect(url: &str) -> Option<(String, String)> {
+    let (message, remedy) = login_defect(url)?;
+    let otherwise = match Url::parse(url) {
+        Err(ParseError::InvalidPort) => "use a port from 1 to 65535",
+        _ if has_misread_login(url) => "write `@` as %40",
+        _ => return None,
+    };
+    let remedy = format!("if the URL has a login, {remedy}; otherwise {otherwise}");
+    Some((message, remedy))
 }
 
 /// Whether such an `@` is in a fragment that directly follows the port. The fragment is not stored,

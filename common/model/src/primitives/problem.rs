@@ -81,6 +81,11 @@ impl Problems {
         self.list.extend(other.list);
     }
 
+    /// Discards the problems of a field.
+    pub fn remove(&mut self, field: &str) {
+        self.list.retain(|problem| problem.field != field);
+    }
+
     /// Returns `value` if there are no problems.
     ///
     /// # Errors

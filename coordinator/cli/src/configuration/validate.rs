@@ -8,8 +8,8 @@ use std::path::Path;
 
 use url::Url;
 use vigilmon_common::id::{ChannelId, MonitorId, SilenceId};
-use vigilmon_common::monitor::MISREAD_LOGIN;
 use vigilmon_common::monitor::draft::Known;
+use vigilmon_common::monitor::{MISREAD_LOGIN, web_login_defect};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::route::RouteNames;
 use vigilmon_common::notify::service::{self, Service, Settings, URL};
@@ -171,6 +171,9 @@ fn check_service(input: &v1::ServiceChannel, problems: &mut Problems) {
 fn check_url(kind: &str, text: &str, problems: &mut Problems) {
     let field = format!("{kind}.url");
     let text = service::pasted_url(text);
+    if let Some((message, remedy)) = web_login_defect(&text) {
+        return problems.add(field, message, remedy);
+    }
     let is_valid = |url: &Url| matches!(url.scheme(), "http" | "https") && text.len() <= URL_MAX;
     let Some(url) = Url::parse(&text).ok().filter(is_valid) else {
         let remedy = format!("use an http:// or https:// URL of at most {URL_MAX} bytes");

@@ -300,6 +300,25 @@ fn a_row_with_a_value_in_an_unknown_column_counts_as_changed() {
 }
 
 #[test]
+fn an_unencoded_password_is_reported_without_its_text() {
+    for url in ["https://me:hunter/2@a.test/", "https://me:2/hunter@a.test/"] {
+        let mut import = Import::default();
+        import.add(webhook("hook", url));
+        let mut ntfy = Object::channel("push", "ntfy");
+        ntfy.options.set("url", url);
+        import.add(ntfy);
+        let mut check = monitor("web");
+        check.options.set("url", "https://me:hunter/2@a.test/");
+        import.add(check);
+        let warnings = finish(import).warnings.concat();
+        let cause = "contains `/` in the username or password";
+        assert_eq!(warnings.matches(cause).count(), 3, "{warnings}");
+        assert!(!warnings.contains("topic"), "{warnings}");
+        assert!(!warnings.contains("hunter"), "{warnings}");
+    }
+}
+
+#[test]
 fn warnings_about_an_address_are_reported_at_import() {
     let list = "postgres://db?host=a\nredis://hunter2@cache\nhttp://me:1/hunter2@web\nnonsense\n";
     let finished = finish(super::list::import(list).unwrap());

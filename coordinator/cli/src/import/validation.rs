@@ -124,12 +124,13 @@ fn message(invalid: &Invalid, key: &str) -> String {
         return invalid.message.clone();
     }
     let parts = invalid.message.split('`').enumerate();
-    let masked = parts.map(
-        |(at, part)| match at % 2 == 1 && part.contains(['@', '?', '=', '/']) {
+    // A single character is the subject of the message, not an address.
+    let masked = parts.map(|(at, part)| {
+        match at % 2 == 1 && part.len() > 1 && part.contains(['@', '?', '=', '/']) {
             true => "…",
             false => part,
-        },
-    );
+        }
+    });
     masked.collect::<Vec<_>>().join("`")
 }
 

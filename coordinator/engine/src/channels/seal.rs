@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use url::Url;
+use vigilmon_common::monitor::web_login_defect;
 use vigilmon_common::notify::channel::{ChannelKind, Sealed, StoredValue};
 use vigilmon_common::notify::service::{self, Service, Settings, URL};
 use vigilmon_common::notify::{SERVICES, template};
@@ -163,7 +164,14 @@ impl Checker {
         if !is_complete {
             return None;
         }
-        let settings = ok_or_record(service.checked(settings), problems)?;
+        let checked = service.checked(settings).map_err(|mut found| {
+            // The service's errors about a misread URL would be misleading.
+            if receiver.is_none() && web_login_defect(&service::pasted_url(url)).is_some() {
+                found.remove(&format!("{}.{URL}", service.name));
+            }
+            found
+        });
+        let settings = ok_or_record(checked, problems)?;
         let store = |(name, value): (&str, &str)| {
             let value = match service.setting(name).is_some_and(|it| it.is_secret) {
                 true => StoredValue::Secret(self.encrypt_or_reuse(value, kept(name))),
@@ -186,9 +194,9 @@ impl Checker {
             .unwrap_or(sealed)
     }
 
-    /// Normalizes and encrypts a URL. A URL with a login that cannot be sent, or of a service that this
-    /// `kind` cannot send to, is rejected unless the channel already has it, so that existing channels
-    /// remain editable.
+    /// Normalizes and encrypts a URL. A URL with a login that is misread or cannot be sent, or of a
+    /// service that this `kind` cannot send to, is rejected unless the channel already has it, so that
+    /// existing channels remain editable.
     fn destination_url(
         &self,
         source: InputSource,
@@ -208,6 +216,9 @@ impl Checker {
         }
         if source == InputSource::Undo {
             return Ok((shown, url));
+        }
+        if let Some((message, remedy)) = web_login_defect(&text) {
+            return Err(problem(&field, message, remedy));
         }
         if let Ok(Err(message)) = Url::parse(&text).map(|it| percent::check_login(&it)) {
             return Err(problem(&field, message, percent::DECODE_REMEDY));

@@ -9,6 +9,7 @@ use lettre::transport::smtp::client::{Certificate, TlsParameters};
 use rustls::RootCertStore;
 use rustls_pki_types::CertificateDer;
 use url::{Host, Url};
+use vigilmon_common::monitor::login_defect;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::server_names;
@@ -112,8 +113,6 @@ struct Relay {
 /// The field name of problems with the URL. All other problems concern the sender.
 pub const URL_FIELD: &str = "VIGILMON_SMTP_URL";
 const URL_REMEDY: &str = "use smtps://user:password@host or smtp://host?tls=required";
-/// The remedy for reserved characters in the URL's credentials.
-const ESCAPES: &str = "encode the username and password, using %40 for @, %2F for /, %3F for ?, %23 for # and %25 for %";
 
 impl Smtp {
     /// Parses `smtps://user:password@host` or `smtp://…?tls=required|opportunistic|none`, and the
@@ -272,15 +271,13 @@ impl Relay {
     /// Returns `None` only after adding a problem.
     fn parse(text: &str, problems: &mut Problems) -> Option<Self> {
         let text = text.trim();
-        let Some((_, rest)) = text.split_once("://") else {
+        if !text.contains("://") {
             problems.add(URL_FIELD, "is not a valid URL", missing_scheme_remedy(text));
             return None;
-        };
+        }
         // Checked before parsing, because later errors would reveal part of the password.
-        let login = rest.rsplit_once('@').map_or("", |(login, _)| login);
-        if let Some(sign) = login.chars().find(|c| matches!(c, '/' | '?' | '#')) {
-            let message = format!("contains `{sign}` in the username or password");
-            problems.add(URL_FIELD, message, ESCAPES);
+        if let Some((message, remedy)) = login_defect(text) {
+            problems.add(URL_FIELD, message, remedy);
             return None;
         }
         let Ok(url) = Url::parse(text) else {

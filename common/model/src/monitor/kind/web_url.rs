@@ -2,6 +2,7 @@
 
 use url::Url;
 
+use crate::monitor::web_login_defect;
 use crate::problem::Problems;
 use crate::redact;
 use crate::text::{Lookalike, is_pasted};
@@ -108,7 +109,10 @@ impl Schemes {
                     address()
                 ),
             ),
-            Err(error) => (format!("`{shown}` is not a valid URL: {error}"), example()),
+            Err(error) => match web_login_defect(text) {
+                Some((message, remedy)) => (format!("the URL {message}"), remedy),
+                None => (format!("`{shown}` is not a valid URL: {error}"), example()),
+            },
         })
     }
 

@@ -158,3 +158,37 @@ fn a_login_that_is_not_utf8_is_rejected_unless_the_url_is_unchanged() {
     let encoded = webhook("https://me:p%C3%A4ss%25E4@hooks.example.com/", "", &[]);
     assert_eq!(seal(&encoded, None).err(), None);
 }
+
+#[test]
+fn an_unencoded_password_gets_one_error_unless_the_url_is_unchanged() {
+    let ntfy = |url: &str| {
+        Kind::Service(v1::ServiceChannel {
+            name: "ntfy".to_owned(),
+            settings: [(URL.to_owned(), url.to_owned())].into(),
+        })
+    };
+    for (login, sign) in [
+        ("me:hunter#2", '#'),
+        ("me:hunter/2", '/'),
+        ("me:hunter@?2", '?'),
+        ("me@example.org:2024#hunter", '#'),
+    ] {
+        let url = format!("https://{login}@example.com/topic");
+        for input in [webhook(&url, "", &[]), ntfy(&url)] {
+            let error = seal(&input, None).unwrap_err();
+            let cause = format!("contains `{sign}` in the username or password");
+            assert!(
+                error.contains(&cause) && !error.contains("hunter"),
+                "{error}"
+            );
+            assert_eq!(error.lines().count(), 1, "{error}");
+        }
+    }
+    let url = "https://hooks.example.com:5678/a@b";
+    let (input, stored) = (webhook(url, "", &[]), stored(url, "", &[]));
+    assert!(seal(&input, None).unwrap_err().contains("write `@` as %40"));
+    assert_eq!(seal(&input, Some(&stored)).err(), None);
+    for url in ["https://example.com/a@b/c", "https://example.com:81/@me"] {
+        assert_eq!(seal(&webhook(url, "", &[]), None).err(), None, "{url}");
+    }
+}
