@@ -131,6 +131,7 @@ pub fn status_page_to_wire(
         website: None,
         footer: None,
         response_times: None,
+        warnings: Vec::new(),
     }
 }
 

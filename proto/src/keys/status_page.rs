@@ -45,7 +45,8 @@ pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
             "Password that visitors must enter; if omitted, the stored one is kept, and '' removes it")
             .flag_with_help("--password <PASSWORD>", "Password that visitors must enter; accepts @FILE or env:NAME")
             .allow_hyphen(),
-        key("subscriptions", Truth(page!(subscriptions)), "Let visitors subscribe to updates by email; requires SMTP")
+        key("subscriptions", Truth(page!(subscriptions)),
+            "Send email updates to subscribers, and let visitors subscribe; requires SMTP")
             .default_text("off")
             .flag("--subscriptions <on|off>"),
         key("notify_after", Duration(page!(notify_after)),

@@ -352,6 +352,16 @@ fn plan_steps(
             }
         }
     }
+    let page_steps = steps
+        .iter_mut()
+        .filter(|it| it.object == Object::StatusPage.as_str());
+    for (step, save) in page_steps.zip(&plan.status_pages) {
+        if let Some(former) = &save.former
+            && let Some(warning) = super::mailing::stop_warning(ctx, former, &save.now)
+        {
+            add_warning(&mut step.advice, &warning);
+        }
+    }
     if !extras.objectives.is_empty() {
         objectives::warn(&mut steps, extras, &current.with(plan));
     }

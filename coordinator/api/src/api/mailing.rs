@@ -1,6 +1,7 @@
 //! The pending emails to the subscribers of a status page.
 
 use vigilmon_common::id::StatusPageId;
+use vigilmon_common::status_page::StatusPage;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
@@ -22,4 +23,23 @@ pub(super) fn queue(ctx: &Viewer, page: StatusPageId) -> Option<v1::MailingQueue
         confirmations: count(status.confirmations),
         last_error: status.last_error,
     })
+}
+
+/// The warning for a change that turns off the emails to confirmed subscribers.
+pub(super) fn stop_warning(
+    ctx: &Viewer,
+    before: &StatusPage,
+    after: &StatusPage,
+) -> Option<String> {
+    if !before.subscriptions || after.subscriptions {
+        return None;
+    }
+    let recipients = match ctx.directory().subscribers(after.id).confirmed_count() {
+        0 => return None,
+        1 => "1 subscriber receives".to_owned(),
+        count => format!("{count} subscribers receive"),
+    };
+    Some(format!(
+        "with subscriptions off, {recipients} no further emails, not even pending ones"
+    ))
 }

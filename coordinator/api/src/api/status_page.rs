@@ -75,7 +75,13 @@ pub async fn update(ctx: &Editor, request: v1::UpdateStatusPageRequest) -> Resul
         attempts_left -= 1;
         match saved.await {
             Err(ApiError::Conflict { .. }) if expected_version.is_none() && attempts_left > 0 => {}
-            saved => return Ok(to_wire(ctx, &saved?)),
+            saved => {
+                let saved = saved?;
+                return Ok(v1::StatusPage {
+                    warnings: Vec::from_iter(mailing::stop_warning(ctx, &stored.page, &saved)),
+                    ..to_wire(ctx, &saved)
+                });
+            }
         }
     }
 }

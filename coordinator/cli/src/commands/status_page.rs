@@ -216,6 +216,9 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
     let text = format!("saved {}: {}", saved.name, saved.url);
     done(format, &text, &show::to_json(&saved));
     notes.print();
+    for warning in &saved.warnings {
+        output::note(&format!("warning: {}: {warning}", saved.name));
+    }
     if args.flags.has("password") && saved.password().is_empty() {
         output::note("the page is now public: anyone with its URL can view it");
     }

@@ -13,7 +13,8 @@ use super::{LIST, path};
 use crate::pages::components::params::Params;
 use crate::pages::forms::fields::{Form, FormValues, Group, Layout, field_layout};
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
-use crate::pages::{PageResult, Pages, RenderMode, see_other};
+use crate::pages::forms::saved;
+use crate::pages::{Frame, PageResult, Pages, RenderMode};
 
 /// The field that lists the page's entries.
 const ENTRIES: &str = "monitors";
@@ -76,7 +77,7 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "Email subscriptions",
             fields: &[
-                field_layout("subscriptions", "Let visitors subscribe")
+                field_layout("subscriptions", "Send email updates to subscribers, and let visitors subscribe")
                     .hint("Subscribers receive posts, maintenance announcements and outages. Requires an SMTP server."),
                 field_layout("notify_after", "Notify after")
                     .hint("How long an outage must last before subscribers are notified, from 0s to 24h."),
@@ -220,7 +221,17 @@ async fn handle_form(
         submit(ctx, problems, request, validate_create, create).await
     };
     match saved {
-        Ok(saved) => Ok(see_other(&path(saved.id))),
+        Ok(saved) => {
+            let frame = Frame::new(form_request.pages, ctx, "status-pages", "Status page saved");
+            let (mode, path) = (&form_request.render_mode, path(saved.id));
+            Ok(saved::respond(
+                frame,
+                mode,
+                "Status page saved",
+                &path,
+                saved.warnings,
+            ))
+        }
         Err(error) => form_request.error_response(values, &page, error),
     }
 }

@@ -77,6 +77,42 @@ fn added_subscribers_get_no_email_before_the_next_event_and_can_unsubscribe() {
 }
 
 #[test]
+fn turning_subscriptions_off_warns_if_the_page_has_subscribers() {
+    const OFF: &str = "status-page edit acme --subscriptions off";
+    const WARNING: &str = "2 subscribers receive no further emails";
+    let mail = MailServer::start();
+    let up = Up::start(&options(&mail));
+    let cli = up.cli();
+    let stderr = |line: &str| cli.run(&words(line)).err;
+    let enable = || ok(&cli, "status-page edit acme --subscriptions on");
+    add_page(&cli);
+    subscribe(&up, "pending@example.com");
+    assert!(!stderr(OFF).contains("no further"));
+    write_list(&up, "a@example.com\nb@example.com\n");
+    ok(&cli, ADD);
+    assert!(!stderr("status-page edit acme --title Shop").contains(WARNING));
+
+    let file = "status_pages: [{name: acme, title: Acme, monitors: [job]}]";
+    fs::write(up.folder().join("page.yaml"), file).unwrap();
+    for line in [OFF, "diff -f page.yaml", "apply -f page.yaml"] {
+        enable();
+        let stderr = stderr(line);
+        assert!(stderr.contains(WARNING), "{line}: {stderr}");
+    }
+
+    enable();
+    let stored = Rest::admin(&up).get("/status-pages/acme").data(200);
+    let fields = [
+        ("version", stored["etag"].as_str().unwrap()),
+        ("name", "acme"),
+        ("title", "Acme"),
+        ("monitors", "job"),
+    ];
+    let saved = Visitor::operator(&up).post("/publish/pages/acme/edit", &fields);
+    saved.expect(200).shows(WARNING);
+}
+
+#[test]
 fn a_list_is_added_completely_or_not_at_all() {
     let mail = MailServer::start();
     let mut up = Up::start(&options(&mail));
