@@ -252,7 +252,8 @@ pub fn without_flags(text: &str) -> String {
         let end = after.find(|c: char| !c.is_ascii_lowercase() && c != '-');
         let (id, after) = after.split_at(end.unwrap_or(after.len()));
         output.push_str(before);
-        match is_ours(id) {
+        // A name can contain two hyphens too.
+        match is_ours(id) && !before.ends_with(char::is_alphanumeric) {
             true => output.push_str(&id.replace('-', "_")),
             false => output.extend(["--", id]),
         }

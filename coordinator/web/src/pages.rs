@@ -14,18 +14,18 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{DefaultBodyLimit, FromRequestParts, Request, State};
-use axum::http::StatusCode;
 use axum::http::header::{
-    CACHE_CONTROL, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, HeaderName,
-    HeaderValue, IF_NONE_MATCH, LOCATION, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
+    CACHE_CONTROL, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, HOST, HeaderName,
+    HeaderValue, IF_NONE_MATCH, LOCATION, REFERER, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use tokio::sync::Semaphore;
-use url::Url;
+use url::{Position, Url};
 use vigilmon_api::api::access::account::AccountAccess;
 use vigilmon_api::api::access::ack::AckAccess;
 use vigilmon_api::api::access::feed::FeedAccess;
@@ -72,8 +72,8 @@ mod status_pages;
 
 use auth::{account, guard, oidc, sign_in};
 use components::alert_problems::{AlertProblems, track_changes};
+use components::code_spans::CodeSpans;
 use components::{response_times, switcher};
-use forms::fields;
 
 /// The header that requests only a page's main part.
 const PART_HEADER: &str = "x-vigilmon-part";
@@ -195,9 +195,12 @@ pub fn router(
 
 /// Renders error pages, prefixes redirects with the base path, and adds security and cache headers.
 async fn finish(State(pages): State<Pages>, request: Request, next: Next) -> Response {
+    let is_post = request.method() == Method::POST;
+    let back = is_post.then(|| referring_page(request.headers(), &pages.public_url));
     let mut response = next.run(request).await;
     if let Some(details) = response.extensions_mut().remove::<ErrorDetails>() {
-        let (head, body) = details.page(response.status(), &pages.base).into_parts();
+        let page = details.page(response.status(), &pages.base, back.flatten());
+        let (head, body) = page.into_parts();
         *response.body_mut() = body;
         response.headers_mut().remove(CONTENT_LENGTH);
         response.headers_mut().extend(head.headers);
@@ -230,6 +233,17 @@ async fn finish(State(pages): State<Pages>, request: Request, next: Next) -> Res
         .entry(CACHE_CONTROL)
         .or_insert(HeaderValue::from_static("no-store"));
     response
+}
+
+/// The path and query of the `Referer`, if it is a page of this site. It includes the base path.
+fn referring_page(headers: &HeaderMap, public_url: &Url) -> Option<String> {
+    let referer = Url::parse(headers.get(REFERER)?.to_str().ok()?).ok()?;
+    let host = &referer[Position::BeforeHost..Position::AfterPort];
+    // A reverse proxy may replace the `Host` header.
+    let is_own =
+        headers.get(HOST).is_some_and(|it| it == host) || referer.origin() == public_url.origin();
+    let page = &referer[Position::BeforePath..Position::AfterQuery];
+    (is_own && guard::safe_redirect_path(page) == page).then(|| page.to_owned())
 }
 
 /// The data for the layout around every page's main part.
@@ -385,8 +399,10 @@ struct ErrorPage<'a> {
     base: &'a BasePath,
     project_path: &'a str,
     title: &'a str,
-    text: &'a str,
-    hint: &'a str,
+    text: CodeSpans,
+    hint: Option<CodeSpans>,
+    /// The page with the form that failed.
+    back_url: Option<String>,
 }
 
 #[derive(Clone)]
@@ -399,13 +415,14 @@ struct ErrorDetails {
 }
 
 impl ErrorDetails {
-    fn page(&self, status: StatusCode, base: &BasePath) -> Response {
+    fn page(&self, status: StatusCode, base: &BasePath, back_url: Option<String>) -> Response {
         let page = ErrorPage {
             base,
             project_path: &self.project_path,
             title: &self.title,
-            text: &self.text,
-            hint: &self.hint,
+            text: CodeSpans::sentence(&self.text),
+            hint: (!self.hint.is_empty()).then(|| CodeSpans::sentence(&self.hint)),
+            back_url,
         };
         match page.render() {
             Ok(page) => (status, Html(page)).into_response(),
@@ -489,9 +506,9 @@ impl IntoResponse for PageError {
             | ApiError::CursorOutOfRange { .. } => (StatusCode::UNPROCESSABLE_ENTITY, FAILED, ""),
             ApiError::Unauthenticated(_) => (StatusCode::UNAUTHORIZED, "Sign-in required", ""),
             ApiError::Denied { message, hint } => {
-                let text = fields::sentences(message.trim_start_matches("permission denied: "), "");
-                let hint = fields::sentences(&hint.replace("use a", "sign in with a"), "");
-                return error_page(StatusCode::FORBIDDEN, "Permission denied", &text, &hint);
+                let text = message.trim_start_matches("permission denied: ");
+                let hint = hint.replace("use a", "sign in with a");
+                return error_page(StatusCode::FORBIDDEN, "Permission denied", text, &hint);
             }
             ApiError::Unimplemented(_) | ApiError::Internal(_) => {
                 (StatusCode::INTERNAL_SERVER_ERROR, FAILED, "")

@@ -9,6 +9,7 @@ use vigilmon_api::api::{ApiError, Editor};
 use vigilmon_common::plural::counted;
 use vigilmon_proto::{convert, v1};
 
+use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::components::format::HtmlTime;
 use crate::pages::components::params::{Params, link};
 use crate::pages::forms::fields::{FormValues, sentences};
@@ -139,7 +140,7 @@ struct UndoPage {
     change: ChangeView,
     /// The steps of the dry run or of the undo.
     effect: Steps,
-    notes: Vec<String>,
+    notes: Vec<CodeSpans>,
     /// Shown with the notes.
     links: Vec<Link>,
     /// How many monitors and heartbeats it leaves without a channel.
@@ -184,7 +185,11 @@ impl UndoPage {
             Err(error) => return Err(error),
         };
         self.unrouted = response.unheard.map(|it| it.count as usize);
-        self.notes = response.notes.iter().map(|it| sentences(it, "")).collect();
+        self.notes = response
+            .notes
+            .iter()
+            .map(|it| CodeSpans::sentence(it))
+            .collect();
         let total = response.steps.len();
         self.effect = Steps::of(response.steps, total, self.change.steps.listed.len());
         if !dry_run {

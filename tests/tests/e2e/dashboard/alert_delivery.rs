@@ -4,7 +4,7 @@ use vigilmon_tests::command_line::{add_project, json, ok};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
-use vigilmon_tests::wait;
+use vigilmon_tests::{background, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
 
@@ -162,5 +162,46 @@ fn a_report_links_to_a_prefilled_channel_that_lists_and_pickers_mark() {
     ] {
         let page = operator.get(form).shows("> acme (reports only)<");
         assert!(!page.body.contains("> acme<"), "{form}");
+    }
+}
+
+#[test]
+fn the_error_page_of_a_form_has_sentences_and_links_back_to_its_own_host() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, operator, hook) = (up.cli(), Visitor::operator(&up), Target::start());
+    ok(&cli, &format!("channel add pager --webhook {}", hook.url()));
+    ok(&cli, "route add all --to pager");
+    for (referer, has_link) in [
+        (up.url("/alerts/channels/pager?x=1"), true),
+        (up.url("//example.org/"), false),
+        (
+            "http://example.org/alerts/channels/pager?x=1".to_owned(),
+            false,
+        ),
+    ] {
+        let headers = [
+            (
+                "content-type",
+                "application/x-www-form-urlencoded".to_owned(),
+            ),
+            ("cookie", operator.cookie_header()),
+            ("origin", up.url("")),
+            ("referer", referer),
+        ];
+        let headers = headers
+            .map(|(name, value)| (http::HeaderName::from_static(name), value.parse().unwrap()));
+        let url = up.url("/alerts/channels/pager/remove");
+        let page = background::post(&url, &http::HeaderMap::from_iter(headers), b"sure=yes")
+            .unwrap()
+            .body;
+        assert!(
+            page.contains("<code>all</code>") && page.contains(".</p>") && !page.contains('`'),
+            "{page}"
+        );
+        assert_eq!(page.contains(">Back<"), has_link, "{page}");
+        assert_eq!(
+            page.contains("href=\"/alerts/channels/pager?x=1\""),
+            has_link
+        );
     }
 }

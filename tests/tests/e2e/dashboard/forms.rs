@@ -319,7 +319,11 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
     let remove = format!("{page}/remove");
     let rejected = editor.post(&remove, &[("sure", "yes")]);
     assert_eq!(rejected.status, 409);
-    assert!(rejected.body.contains("route `all`"), "{}", rejected.body);
+    assert!(
+        rejected.body.contains("route <code>all</code>"),
+        "{}",
+        rejected.body
+    );
     let viewer = DashboardSession::sign_in(&up, "viewer");
     for path in [
         "/alerts/channels",

@@ -10,6 +10,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::time::Time;
 
 use super::silences::Silences;
+use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::components::system_incidents::{SystemIncident, SystemIncidents};
 use crate::pages::{Frame, Pages, RenderMode, see_other};
 
@@ -75,7 +76,7 @@ impl Row {
 #[derive(Template)]
 #[template(path = "pages/alerts/channels.html", blocks = ["main"])]
 struct ChannelsPage {
-    gaps: Vec<String>,
+    gaps: Vec<CodeSpans>,
     omits_system_incidents: bool,
     new_channel: &'static str,
     frame: Frame,

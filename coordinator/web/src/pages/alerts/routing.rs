@@ -18,9 +18,10 @@ use vigilmon_common::problem::Problems;
 use vigilmon_proto::v1;
 
 use super::silences::Silences;
+use crate::pages::components::code_spans::{CodeSpans, as_sentence};
 use crate::pages::components::format::event_label;
 use crate::pages::components::params::link;
-use crate::pages::forms::fields::{sentences, watched_names};
+use crate::pages::forms::fields::watched_names;
 use crate::pages::forms::filter_form::{FilterErrors, parse_labels};
 use crate::pages::monitors::monitor::actions::ConfirmationForm;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed};
@@ -65,7 +66,7 @@ struct RecipientRow {
 #[derive(Template)]
 #[template(path = "pages/alerts/routing.html", blocks = ["main"])]
 struct RoutingPage {
-    gaps: Vec<String>,
+    gaps: Vec<CodeSpans>,
     frame: Frame,
     silences: Silences,
     rows: Vec<Row>,
@@ -157,10 +158,12 @@ pub(crate) fn explainer_path(labels: &[String]) -> String {
 }
 
 /// The warnings about channels and events that the routes leave out.
-pub(crate) fn gaps(ctx: &Viewer) -> Vec<String> {
+pub(crate) fn gaps(ctx: &Viewer) -> Vec<CodeSpans> {
     let gaps = api::route::gaps(ctx);
     gaps.problems()
-        .map(|(text, remedy)| sentences(&text, remedy))
+        .map(|(text, remedy)| {
+            CodeSpans::message(&format!("{} {}", as_sentence(&text), as_sentence(remedy)))
+        })
         .collect()
 }
 

@@ -21,7 +21,7 @@ use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{self, Key, Table, ValueType};
 
 use crate::pages::alerts::channels::choice_label;
-use crate::pages::components::code_spans::CodeSpans;
+use crate::pages::components::code_spans::{CodeSpans, as_sentence};
 
 mod cases;
 mod form_values;
@@ -967,16 +967,7 @@ fn format_problem_with_field(problem: &Problem) -> String {
 
 /// An error that belongs to no field, and its remedy, as full sentences without backticks.
 pub(crate) fn sentences(message: &str, remedy: &str) -> String {
-    let sentence = |text: &str| {
-        // A name or an email address at the start keeps its case.
-        let first_word = text.split([' ', ',', ':']).next().unwrap_or_default();
-        let is_word = first_word.chars().all(|it| it.is_ascii_lowercase());
-        let mut text = text.trim_end_matches('.').replace('`', "");
-        if is_word && let Some(initial) = text.get_mut(..1) {
-            initial.make_ascii_uppercase();
-        }
-        text + "."
-    };
+    let sentence = |text: &str| as_sentence(&text.replace('`', ""));
     match remedy {
         "" => sentence(message),
         _ => format!(

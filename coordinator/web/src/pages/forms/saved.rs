@@ -3,7 +3,6 @@
 use askama::Template;
 use axum::response::Response;
 
-use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::{Frame, RenderMode, see_other};
 
 #[derive(Template)]
@@ -12,7 +11,7 @@ struct SavedPage<'a> {
     frame: Frame,
     heading: &'a str,
     path: &'a str,
-    warnings: Vec<CodeSpans>,
+    warnings: Vec<String>,
 }
 
 /// Continues to `path`, immediately if there are no warnings.
@@ -30,7 +29,7 @@ pub(crate) fn respond(
         frame,
         heading,
         path,
-        warnings: warnings.into_iter().map(CodeSpans::new).collect(),
+        warnings,
     };
     render_mode.respond(&page.frame, &page, &page.as_main())
 }

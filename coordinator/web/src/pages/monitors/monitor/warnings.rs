@@ -7,7 +7,6 @@ use vigilmon_common::incident::VoteState;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::phrase::split_notes;
 use vigilmon_common::plural::counted;
-use vigilmon_proto::keys::without_flags;
 
 use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::components::format::failing_since;
@@ -54,11 +53,11 @@ pub(super) fn of(
     let capacity = active.map(|region| directory.capacity_warning(region, 0));
     all.into_iter()
         .chain(capacity.map(|text| ("Capacity warning", text)))
-        .chain(of_check.map(|text| ("Check warning", Some(without_flags(&text)))))
+        .chain(of_check.map(|text| ("Check warning", Some(text))))
         .filter_map(|(title, text)| {
             Some(Warning {
                 title,
-                text: CodeSpans::new(text?),
+                text: CodeSpans::message(&text?),
             })
         })
         .collect()
