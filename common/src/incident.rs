@@ -306,7 +306,8 @@ impl Incident {
     }
 
     /// Whether a channel was sent the opening, or a copy as a fallback channel.
-    pub(crate) fn has_alerted(&self, channel: ChannelId) -> bool {
+    #[must_use]
+    pub fn has_alerted(&self, channel: ChannelId) -> bool {
         self.told
             .iter()
             .any(|it| it.channel == channel && it.opened)

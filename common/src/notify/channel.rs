@@ -131,8 +131,9 @@ impl Channel {
             format!("the alerts of {sent} were sent with the previous settings")
         });
         Some(format!(
-            "{problem}; to send an alert again, run `vigilmon channel deliveries {} --resend ID` \
-             (without --resend, it lists the IDs)",
+            "{problem}; to send an alert again, select Resend on the channel's page in the \
+             dashboard, or run `vigilmon channel deliveries {} --resend ID` \
+             (without `--resend`, it lists the IDs)",
             shell_word(new.name.as_str())
         ))
     }
@@ -535,12 +536,38 @@ mod tests {
         let (pager, chat) = (service_channel(1, &PAGERDUTY), service_channel(1, &SLACK));
         let both = pager.changed_settings_warning(&chat, [&open]).unwrap();
         assert!(both.contains("resolve them manually") && both.contains("--resend ID"));
+        assert!(both.contains("select Resend"));
         let resend = chat.changed_settings_warning(&pager, [&open]).unwrap();
         assert!(resend.contains("1 open incident (api)") && resend.contains("--resend ID"));
         assert_eq!(chat.changed_settings_warning(&chat, [&open]), None);
 
         open.scheduled.dependencies.undelivered.insert(id(1));
         assert_eq!(chat.changed_settings_warning(&pager, [&open]), None);
+    }
+
+    #[test]
+    fn only_a_pending_or_abandoned_opening_has_not_arrived() {
+        use crate::notify::resend::lacks_opening;
+        use crate::notify::row::{OutboxEntry, RowSubject};
+
+        let mut open = incident(Scope::Global);
+        let subject = (RowSubject::Incident(open.id), 1);
+        let mut entry = OutboxEntry::new(1, String::new(), subject, id(1), Time::EPOCH);
+        for (event, only, lacks) in [
+            ("incident.opened", None, true),
+            ("incident.opened", Some("a@example.com"), false),
+            ("incident.updated", None, false),
+        ] {
+            (entry.event, entry.recipients.only) = (event.to_owned(), only.map(str::to_owned));
+            assert_eq!(
+                lacks_opening(&open, id(1), std::slice::from_ref(&entry)),
+                lacks
+            );
+        }
+        open.scheduled.dependencies.undelivered.insert(id(1));
+        assert!(!lacks_opening(&open, id(1), &[]), "a lost relapse");
+        open.scheduled.handoffs.unopened.insert(id(1));
+        assert!(lacks_opening(&open, id(1), &[]));
     }
 
     #[test]

@@ -81,6 +81,9 @@ use settled::Settled;
 pub use vigilmon_model::time::retry_after;
 use waiting::Waiting;
 
+/// For each channel, the number of entries that are being retried, and the error of the newest.
+pub type Retries = BTreeMap<ChannelId, (usize, String)>;
+
 /// How long an entry is retried.
 pub const EXPIRY: Duration = Duration::from_secs(24 * 3_600);
 /// The retry period for failures caused by the coordinator's own configuration.
@@ -229,6 +232,20 @@ impl Delivery {
             .filter(move |entry| entry.channel == channel);
         let steps = steps.map(|entry| (entry, false));
         of_channel.map(|e| (&e.entry, e.in_flight)).chain(steps)
+    }
+
+    /// The entries that are retried after a failed attempt.
+    #[must_use]
+    pub fn retries(&self) -> Retries {
+        let mut retries = Retries::new();
+        for Queued { entry, .. } in self.entries.values() {
+            if entry.first_failed_at.is_some() && !entry.is_waiting() {
+                let (count, error) = retries.entry(entry.channel).or_default();
+                *count += 1;
+                error.clone_from(&entry.last_error);
+            }
+        }
+        retries
     }
 
     fn clock_set(&mut self, by_millis: i64, cx: &mut Context<'_>) {

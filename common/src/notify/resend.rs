@@ -10,7 +10,7 @@ use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, IncidentStatus, TransitionKind};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose};
+use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::{handoff, plan, steps, system};
 
 /// Whether a channel lacks the latest page of an unacknowledged incident.
@@ -28,6 +28,20 @@ pub fn is_undelivered(incident: &Incident, channel: ChannelId) -> bool {
             .undelivered
             .contains(&channel)
         && was_opened(incident, channel)
+}
+
+/// Whether the opening of an incident has not arrived at a channel whose outbox has the `pending`
+/// entries. Unlike [`is_undelivered`], this is false after a lost relapse.
+#[must_use]
+pub fn lacks_opening(incident: &Incident, channel: ChannelId, pending: &[OutboxEntry]) -> bool {
+    // A step that is not due, or a retry for a single recipient, can follow a delivered opening.
+    let is_opening = |entry: &OutboxEntry| {
+        entry.subject == RowSubject::Incident(incident.id)
+            && entry.event == steps::first_event(incident)
+            && !(entry.purpose == Purpose::Step && entry.is_waiting())
+            && entry.recipients.only.is_none()
+    };
+    incident.scheduled.handoffs.unopened.contains(&channel) || pending.iter().any(is_opening)
 }
 
 /// The entry that repeats a page, if it [is undelivered](is_undelivered) and the channel is enabled.

@@ -2,20 +2,24 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use vigilmon_common::id::ChannelId;
+use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
+use vigilmon_common::notify::resend::lacks_opening;
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::report::{ReportSettings, Schedule, check_channel_type};
 use vigilmon_common::rotation::check_options;
 use vigilmon_common::time::Time;
 use vigilmon_engine::channels::{name, show_once};
+use vigilmon_engine::engine::CompactPlan;
 use vigilmon_proto::convert::channel::{channel_to_wire, report_from_wire, report_to_wire};
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
-use super::warnings::{unrouted_since, unrouted_warning};
+use super::warnings::{add_warning, unrouted_since, unrouted_warning};
 use super::{Editor, Object, Result, Viewer, error, etag, names, page, rotation, trust};
 
 /// Whether an SMTP server is configured, without which no email channel can be saved.
@@ -79,7 +83,7 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
     let has_shifts = stored.kind.is_rotation() || becomes_rotation;
     let before = (is_report_only || has_shifts).then(|| Box::new(ctx.compact_configuration()));
     // Afterward, they include what was sent with the new settings.
-    let open = ctx.incidents(true);
+    let open = arrived_incidents(ctx, &stored, valid.kind.as_ref()).await;
     let channel = ctx
         .update_channel(&id, valid.name, valid.kind, valid.options, version)
         .await?;
@@ -96,6 +100,53 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
         wire.warnings.extend(unrouted_warning(ctx, &before));
     }
     Ok(show_once(wire, valid.generated_secret))
+}
+
+/// Adds to the steps of a plan the warning that [`update`] returns for changed settings.
+pub(super) async fn warn_about_settings(
+    ctx: &Viewer,
+    steps: &mut [v1::ConfigStep],
+    plan: &CompactPlan,
+) {
+    let mut lookups = Vec::new();
+    for save in &plan.channels {
+        if let Some(former) = &save.former {
+            lookups.push(async move {
+                let open = arrived_incidents(ctx, former, Some(&save.now.kind)).await;
+                let warning =
+                    former.changed_settings_warning(&save.now, open.iter().map(Arc::as_ref));
+                (save.now.name.as_str(), warning)
+            });
+        }
+    }
+    for (name, warning) in join_all(lookups).await {
+        let mut steps = steps.iter_mut();
+        let step = steps.find(|it| it.object == Object::Channel.as_str() && it.name == name);
+        if let Some((step, warning)) = step.zip(warning) {
+            add_warning(&mut step.advice, &warning);
+        }
+    }
+}
+
+/// The open incidents whose opening has arrived with the settings that `new` replaces. Saving the
+/// channel sends the others.
+async fn arrived_incidents(
+    ctx: &Viewer,
+    channel: &Channel,
+    new: Option<&ChannelKind>,
+) -> Vec<Arc<Incident>> {
+    if new.is_none_or(|it| *it == channel.kind) {
+        return Vec::new();
+    }
+    let mut open = ctx.incidents(true);
+    open.retain(|it| it.has_alerted(channel.id));
+    if !open.is_empty() {
+        // An unresponsive notifier must not prevent the change.
+        let pending = ctx.pending_deliveries(channel).await.unwrap_or_default();
+        let pending = Vec::from_iter(pending.into_iter().map(|it| it.row));
+        open.retain(|it| !lacks_opening(it, channel.id, &pending));
+    }
+    open
 }
 
 pub async fn validate_update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<()> {

@@ -75,7 +75,7 @@ pub async fn plan(ctx: &Editor, request: Request) -> Result<v1::PlanResponse> {
     match &planned.plan {
         Ok(plan) => {
             response.unchanged = count(plan.unchanged);
-            response.steps = planned.steps(ctx, plan);
+            response.steps = planned.steps(ctx, plan).await;
             RegionGrowth::of(plan).warn(ctx, &mut response.steps, false);
             response.notes = notes(ctx, plan);
             response.unheard = planned.unrouted;
@@ -109,8 +109,10 @@ async fn plan_and_apply(
             reference: ctx.project().to_owned(),
         });
     }
-    let steps = planned.plan.as_ref().map(|plan| planned.steps(ctx, plan));
-    let steps = steps.unwrap_or_default();
+    let steps = match &planned.plan {
+        Ok(plan) => planned.steps(ctx, plan).await,
+        Err(_) => Vec::new(),
+    };
     let plan = planned.plan?;
     if !plan.regions.is_empty() {
         // Only admins manage regions. Anyone may list the existing ones unchanged.
@@ -232,8 +234,9 @@ struct Planned {
 }
 
 impl Planned {
-    fn steps(&self, ctx: &Viewer, plan: &CompactPlan) -> Vec<v1::ConfigStep> {
+    async fn steps(&self, ctx: &Viewer, plan: &CompactPlan) -> Vec<v1::ConfigStep> {
         let mut steps = plan_steps(ctx, &self.current, plan, &self.extras);
+        super::channel::warn_about_settings(ctx, &mut steps, plan).await;
         add_warnings(&mut steps, &self.moved);
         restore::warn_about_tokens(&mut steps, plan, &self.extras);
         steps
@@ -278,7 +281,7 @@ fn plan_steps(
     plan: &CompactPlan,
     extras: &PlanExtras,
 ) -> Vec<v1::ConfigStep> {
-    let mut steps = ChangeList::of(current, plan).steps(plan, extras, &ctx.incidents(true));
+    let mut steps = ChangeList::of(current, plan).steps(plan, extras);
     let now = ctx.now();
     let with_agents = ctx.directory().regions_with_agents(now);
     let saved = plan.monitors.iter().map(|save| &save.now);

@@ -12,6 +12,7 @@ use vigilmon_common::id::{ChannelId, Epoch, IncidentId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::delivery::Retries;
 use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::time::Time;
@@ -51,6 +52,11 @@ pub trait Notifier: Send + Sync {
 
     /// An incident's escalation steps that have not fired. `None` if the notifier does not respond.
     async fn waiting_steps(&self, _incident: IncidentId) -> Option<Vec<OutboxEntry>> {
+        None
+    }
+
+    /// The retries of all channels. `None` if the notifier does not respond.
+    async fn retries(&self) -> Option<Retries> {
         None
     }
 

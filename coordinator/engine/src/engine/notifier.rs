@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::incident::{Incident, IncidentStatus, Scope, Subject};
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
-use vigilmon_common::notify::delivery::{Failure, FailureKind};
+use vigilmon_common::notify::delivery::{Failure, FailureKind, Retries};
 use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::notify::{silenced, steps, warnings};
 use vigilmon_common::time::Time;
@@ -48,6 +48,10 @@ impl Notifier for Sender {
 
     async fn waiting_steps(&self, incident: IncidentId) -> Option<Vec<OutboxEntry>> {
         self.list_steps(incident).await
+    }
+
+    async fn retries(&self) -> Option<Retries> {
+        self.count_retries().await
     }
 }
 

@@ -9,14 +9,15 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc, oneshot};
 use vigilmon_common::id::{ChannelId, IncidentId};
+use vigilmon_common::notify::delivery::Retries;
 use vigilmon_common::notify::row::OutboxEntry;
 
 /// The maximum number of queued events.
 const MAILBOX_MAX: usize = 1024;
 /// The timeout for listing pending entries.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
-/// The timeout for listing escalation steps, which must not keep an incident's page from loading.
-const STEPS_TIMEOUT: Duration = Duration::from_secs(1);
+/// The timeout for details that must not keep a page from loading.
+const DETAILS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Wakes the worker; cheap to clone.
 #[derive(Clone, Debug)]
@@ -42,6 +43,7 @@ pub(super) enum Event {
     ListPending(ChannelId, oneshot::Sender<Vec<Waiting>>),
     /// A request for an incident's escalation steps that have not fired.
     ListSteps(IncidentId, oneshot::Sender<Vec<OutboxEntry>>),
+    CountRetries(oneshot::Sender<Retries>),
 }
 
 /// A pending outbox entry.
@@ -113,11 +115,19 @@ impl Sender {
 
     /// An incident's escalation steps that have not fired. `None` if the worker does not respond.
     pub(crate) async fn list_steps(&self, incident: IncidentId) -> Option<Vec<OutboxEntry>> {
+        self.details(|reply| Event::ListSteps(incident, reply))
+            .await
+    }
+
+    /// The retries of all channels. `None` if the worker does not respond.
+    pub(crate) async fn count_retries(&self) -> Option<Retries> {
+        self.details(Event::CountRetries).await
+    }
+
+    async fn details<T>(&self, request: impl FnOnce(oneshot::Sender<T>) -> Event) -> Option<T> {
         let (reply, response) = oneshot::channel();
-        self.events
-            .try_send(Event::ListSteps(incident, reply))
-            .ok()?;
-        tokio::time::timeout(STEPS_TIMEOUT, response)
+        self.events.try_send(request(reply)).ok()?;
+        tokio::time::timeout(DETAILS_TIMEOUT, response)
             .await
             .ok()?
             .ok()

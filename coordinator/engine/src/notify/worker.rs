@@ -228,6 +228,9 @@ impl Worker {
                     Event::SilenceEnded => self.apply(Input::SilenceEnded).await?,
                     Event::HoldsChanged(ids) => self.apply(Input::HoldsChanged(ids)).await?,
                     Event::ListPending(id, reply) => self.reply_pending(id, reply),
+                    Event::CountRetries(reply) => {
+                        let _ = reply.send(self.machine.retries());
+                    }
                     Event::ListSteps(id, reply) => {
                         let subject = RowSubject::Incident(id);
                         let _ = reply.send(self.machine.waiting_steps(&subject).cloned().collect());
@@ -269,6 +272,7 @@ impl Worker {
                 Event::Added(_)
                 | Event::SilenceEnded
                 | Event::HoldsChanged(_)
+                | Event::CountRetries(_)
                 | Event::ListSteps(..) => {}
                 Event::ChannelSaved(id) => saved.push(id),
                 Event::ListPending(id, reply) => queries.push((id, reply)),

@@ -205,3 +205,29 @@ fn the_error_page_of_a_form_has_sentences_and_links_back_to_its_own_host() {
         );
     }
 }
+
+#[test]
+fn an_alert_that_is_being_retried_is_listed_and_not_reported_as_sent() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, operator, hook) = (up.cli(), Visitor::operator(&up), Target::start());
+    hook.behave(Behaviour::status(503));
+    ok(&cli, &format!("channel add pager --webhook {}", hook.url()));
+    let job = json(&cli, "heartbeat add job --every 1h");
+    background::get(&format!("{}/fail", job["ping_url"].as_str().unwrap())).unwrap();
+    wait::until_true_slow("the first attempt fails", WAIT_TIMEOUT, || {
+        operator
+            .get("/alerts/channels/pager")
+            .body
+            .contains(">failed<")
+    });
+    let url = format!("{}?key=2", hook.url());
+    let edited = cli.run(&["channel", "edit", "pager", "--webhook", &url]);
+    assert_eq!(edited.code, 0);
+    assert!(!edited.err.contains("previous settings"), "{}", edited.err);
+    wait::until_true_slow("the list shows the retry", WAIT_TIMEOUT, || {
+        operator
+            .get("/alerts/channels")
+            .body
+            .contains("1 notification is being retried: ")
+    });
+}

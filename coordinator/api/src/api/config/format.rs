@@ -2,13 +2,11 @@
 //! update changes.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
 
 use vigilmon_common::decide::all_advice;
 use vigilmon_common::difference::{Field, difference};
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::id::{ChannelId, MonitorId};
-use vigilmon_common::incident::Incident;
 use vigilmon_common::matcher::label_texts;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Name;
@@ -82,12 +80,7 @@ impl ChangeList {
     }
 
     /// One step per created, updated or deleted object.
-    pub(super) fn steps(
-        mut self,
-        plan: &CompactPlan,
-        extras: &PlanExtras,
-        open: &[Arc<Incident>],
-    ) -> Vec<v1::ConfigStep> {
+    pub(super) fn steps(mut self, plan: &CompactPlan, extras: &PlanExtras) -> Vec<v1::ConfigStep> {
         let mut steps = Vec::new();
         for save in &plan.regions {
             let changes = self.changes(save, Self::region);
@@ -111,13 +104,7 @@ impl ChangeList {
             if let Some(former) = &save.former {
                 add_channel_secret(&mut changes, former, &save.now);
             }
-            let warning = save.former.as_ref().and_then(|former| {
-                former.changed_settings_warning(&save.now, open.iter().map(Arc::as_ref))
-            });
-            steps.push(v1::ConfigStep {
-                advice: warning.unwrap_or_default(),
-                ..step(Object::Channel, &save.now.name, save, changes)
-            });
+            steps.push(step(Object::Channel, &save.now.name, save, changes));
         }
         for save in &plan.routes {
             let changes = self.changes(save, Self::route);

@@ -15,7 +15,7 @@ use vigilmon_common::incident::{Incident, IncidentFilter};
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::Channel;
-use vigilmon_common::notify::delivery::EXPIRY;
+use vigilmon_common::notify::delivery::{EXPIRY, Retries};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::project::quota::Usage;
 use vigilmon_common::response_times::{Points, SteppedSpan};
@@ -113,6 +113,7 @@ impl Viewer {
 
     delegate! {
         pub async fn next_escalation(incident: &Incident) -> Option<(Time, Vec<ChannelId>)>;
+        pub async fn retries() -> Retries;
         pub async fn measure_objectives(month: Option<Month>) -> Result<Measured, CommandError>;
         pub async fn expiring(of: &[MonitorId]) -> Result<HashMap<MonitorId, bool>, CommandError>;
         pub async fn view(monitor: MonitorId) -> Result<View, CommandError>;

@@ -7,6 +7,7 @@ use vigilmon_common::heartbeat::PingToken;
 use vigilmon_common::id::{ChannelId, RouteId};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions, Route};
+use vigilmon_common::notify::delivery::Retries;
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::Problems;
@@ -82,6 +83,15 @@ impl Handle {
         let waiting = self.context.notifier.waiting(channel).await;
         let busy = "the notifier is not responding".to_owned();
         waiting.ok_or(CommandError::Unavailable(busy))
+    }
+
+    /// The retries of the project's channels. Empty if the notifier does not respond.
+    pub async fn retries(&self) -> Retries {
+        let retries = self.context.notifier.retries().await;
+        let mut retries = retries.unwrap_or_default();
+        let directory = self.directory.read();
+        retries.retain(|id, _| directory.channels().contains_key(id));
+        retries
     }
 
     // ---- declarative configuration

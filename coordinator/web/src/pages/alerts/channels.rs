@@ -6,7 +6,9 @@ use askama::Template;
 use axum::extract::State;
 use axum::response::Response;
 use vigilmon_api::api::{self, Resources, Viewer};
+use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::delivery::Retries;
 use vigilmon_common::time::Time;
 
 use super::silences::Silences;
@@ -23,6 +25,7 @@ const LIST: &str = "/alerts/channels";
 
 /// A channel in a list, and on its own page.
 struct Row {
+    id: ChannelId,
     path: String,
     name: String,
     kind: &'static str,
@@ -58,6 +61,7 @@ impl Row {
             .fallback
             .and_then(|id| directory.channels().get(&id));
         Self {
+            id: channel.id,
             path: path(channel.id),
             name: channel.name.to_string(),
             kind: channel.kind.as_str(),
@@ -82,6 +86,20 @@ struct ChannelsPage {
     frame: Frame,
     silences: Silences,
     rows: Vec<Row>,
+    retries: Retries,
+}
+
+impl ChannelsPage {
+    /// Marks a failing channel before its delivery incident opens.
+    fn retry_notice(&self, row: &Row) -> Option<CodeSpans> {
+        let (count, error) = self.retries.get(&row.id)?;
+        let subject = match count {
+            1 => "1 notification is".to_owned(),
+            _ => format!("{count} notifications are"),
+        };
+        let text = format!("{subject} being retried: {error}");
+        (row.disabled.is_none() && row.failing.is_none()).then(|| CodeSpans::message(&text))
+    }
 }
 
 pub(crate) async fn page(
@@ -90,6 +108,7 @@ pub(crate) async fn page(
     render_mode: RenderMode,
 ) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Channels");
+    let retries = ctx.retries().await;
     let incidents = SystemIncidents::open(&ctx);
     let routing = ctx.effective_routing();
     let now = ctx.now();
@@ -111,6 +130,7 @@ pub(crate) async fn page(
         frame,
         silences,
         rows,
+        retries,
     };
     render_mode.respond(&page.frame, &page, &page.as_main())
 }
