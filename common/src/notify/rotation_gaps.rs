@@ -13,7 +13,7 @@ use crate::rotation::{Calendar, Overrides, Shift};
 use crate::silence::Silence;
 
 /// How far ahead shifts are examined.
-pub(super) const HORIZON: Duration = Duration::from_hours(28 * 24);
+pub const HORIZON: Duration = Duration::from_hours(28 * 24);
 /// How much of a change is examined. This limits the time that saving it takes.
 const CHANGE_HORIZON: Duration = Duration::from_hours(92 * 24);
 /// The maximum number of windows of one silence that are examined in one shift.

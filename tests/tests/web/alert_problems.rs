@@ -30,14 +30,14 @@ fn the_overview_reports_an_unrouted_monitor_until_its_route_is_fixed() {
             site.url()
         ),
     );
-    let toggle_critical_and_save = || {
+    let toggle_critical_and_save = |next: &str, text: &str| {
         browser.press("input[name=severity][value=critical]");
         browser.press("#form button.main");
-        wait_for_text(&browser, ".routes", "pager");
+        wait_for_text(&browser, next, text);
     };
     fill(&browser, &[("name", "urgent")]);
     browser.press("input[name=to]");
-    toggle_critical_and_save();
+    toggle_critical_and_save("#saved", "no channel is notified about blog");
 
     browser.open(&up.url("/"));
     wait_for_text(&browser, "#alert-problems", "1 problem could stop an alert");
@@ -55,7 +55,7 @@ fn the_overview_reports_an_unrouted_monitor_until_its_route_is_fixed() {
     wait_for_text(&browser, ".passed", "Route urgent does not apply");
     browser.press(".routes .edit");
     wait_for_heading(&browser, "Edit urgent");
-    toggle_critical_and_save();
+    toggle_critical_and_save(".routes", "pager");
     browser.open(&up.url("/monitors/blog"));
     assert_eq!(browser.text("#recipients a"), "pager");
 

@@ -23,14 +23,18 @@ pub(super) fn unrouted_warning(ctx: &Viewer, before: &CompactConfiguration) -> O
         .then(|| format!("no channel is notified about {names}; {}", unrouted.remedy))
 }
 
-/// The channels and warnings that lose their notifications in a change of the routes.
+/// The channels and warnings that lose their notifications in a change of the routes, and the
+/// escalation steps that would notify nobody new.
 pub(super) fn new_gaps(
     before: &CompactConfiguration,
     after: &CompactConfiguration,
     now: Time,
 ) -> Vec<String> {
     let gaps = after.gaps(now).since(&before.gaps(now));
-    with_remedies(gaps.problems())
+    let mut warnings = with_remedies(gaps.problems());
+    // These are not shown permanently, because a small team may overlap on purpose.
+    warnings.extend(with_remedies(after.added_shift_problems(before, now)));
+    warnings
 }
 
 /// Joins each problem and its remedy into one warning.

@@ -16,6 +16,7 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route};
 use vigilmon_common::notify::default_alerts::former_members_warning;
 use vigilmon_common::notify::gaps::Gaps;
+use vigilmon_common::notify::rotation_gaps::{HORIZON, added_problems};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{self, Unrouted, Watched};
@@ -208,6 +209,18 @@ impl CompactConfiguration {
 
     pub fn gaps(&self, now: Time) -> Gaps {
         self.gaps_at_least(Severity::Info, &self.routing(), now)
+    }
+
+    /// The problems in upcoming shifts that `before` does not have, each with its remedy.
+    #[must_use]
+    pub fn added_shift_problems(&self, before: &Self, now: Time) -> Vec<(String, &'static str)> {
+        let (former, routing) = (before.routing(), self.routing());
+        added_problems(
+            (&former, &before.overrides),
+            (&routing, &self.overrides),
+            now..now + HORIZON,
+            now,
+        )
     }
 
     /// Like [`Self::gaps`], but omits the monitors and heartbeats with a lower severity.

@@ -124,7 +124,7 @@ fn parameters_stay_literal_in_every_interface() {
         editor.submit_form(action, &editor.get(page), changes)
     };
     let (edit, new) = ("/monitors/disk/edit", "/new/monitor/script");
-    assert_eq!(submit(edit, edit, &[("every", "1h")]).status, 303);
+    submit(edit, edit, &[("every", "1h")]).assert_saved();
     assert_eq!(stored("disk"), params);
     assert_eq!(submit("/monitors/disk/duplicate", new, &[]).status, 303);
     assert_eq!(stored("disk copy"), params);

@@ -158,7 +158,7 @@ fn every_secret_survives_every_interface_and_is_never_revealed() {
         assert!(rejected.body.contains(" again"), "{}", rejected.body);
         assert_hidden(&rejected.body);
         let saved = editor.submit_form(&path, &form, &[("every", "1h")]);
-        assert_eq!(saved.status, 303, "{name}: {}", saved.body);
+        saved.assert_saved();
     }
     assert_eq!(cli.ok(&["export", "--show-secrets"]), complete);
 

@@ -7,6 +7,7 @@ use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{background, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
+use crate::form_client::DashboardSession;
 
 const LINE: &str = "could stop an alert";
 const ONE_PROBLEM: &str = ">1 problem could stop an alert";
@@ -230,4 +231,69 @@ fn an_alert_that_is_being_retried_is_listed_and_not_reported_as_sent() {
             .body
             .contains("1 notification is being retried: ")
     });
+}
+
+#[test]
+fn forms_show_the_failed_tests_and_the_warnings_that_the_cli_prints() {
+    const TEST: &str = "the test failed or is still pending: ";
+    let up = Up::start(&Options::new().args(&["--regions", "local"]));
+    let (cli, healthy, failing) = (up.cli(), Target::start(), Target::start());
+    failing.behave(Behaviour::status(403));
+    let (url, failing_url) = (healthy.url(), failing.url());
+    for line in [
+        format!("channel add phone --webhook {url}").as_str(),
+        &format!("channel add mail --webhook {failing_url}"),
+        "channel add primary --rotation phone+mail",
+        "route add all --to primary",
+        &format!("monitor add web --http {url} --label tier=1"),
+        &format!("monitor add shop --http {url} --label tier=1"),
+        "heartbeat add job --every 1h --label tier=1",
+        "objective add gold --label tier=1 --target 99",
+    ] {
+        ok(&cli, line);
+    }
+    let editor = DashboardSession::sign_in(&up, "editor");
+    let test = ("do", "test");
+    let new_channel = [("name", "new"), ("webhook.url", failing_url.as_str()), test];
+    type Fields<'a> = &'a [(&'a str, &'a str)];
+    let forms: [(&str, Fields<'_>, &str); 6] = [
+        ("/alerts/channels/mail/edit", &[test], TEST),
+        (
+            "/alerts/channels/mail/edit",
+            &[("tz", "Europe/Paris"), test],
+            TEST,
+        ),
+        ("/new/channel/webhook", &new_channel, TEST),
+        ("/monitors/web/edit", &[("labels", "")], "gold"),
+        ("/heartbeats/job/edit", &[("labels", "")], "gold"),
+        (
+            "/reports/objectives/gold/edit",
+            &[("labels", "tier=2")],
+            "Warning: ",
+        ),
+    ];
+    for (path, typed, warning) in forms {
+        let page = editor.submit_form(path, &editor.get(path), typed);
+        assert!(
+            page.status == 200 && page.body.contains(warning),
+            "{path}: {}",
+            page.body
+        );
+    }
+    let operator = Visitor::operator(&up);
+    operator
+        .post("/alerts/channels/primary/test", &[])
+        .shows(TEST)
+        .shows("mail: ");
+
+    let step = cli.run(&["route", "edit", "all", "--then", "15m=phone"]);
+    assert!(
+        step.err.contains("escalate to a different channel"),
+        "{}",
+        step.err
+    );
+    ok(&cli, "route add other --label tier=1 --to phone");
+    operator
+        .post("/alerts/routing/all/remove", &[("sure", "yes")])
+        .shows("no channel is notified about job, web");
 }

@@ -200,19 +200,16 @@ fn an_invalid_monitor_form_lists_all_errors_and_a_stale_one_shows_the_conflict()
         "any",
         "the form keeps the submitted value"
     );
-    assert_eq!(editor.submit_form(form, &stale, &[]).status, 303);
+    editor.submit_form(form, &stale, &[]).assert_saved();
     let stored = up.cli().json(&["monitor", "show", "api"]);
     assert_eq!(stored["interval_seconds"], 30);
     // An unreadable field is not compared as if it were empty.
     let typed = [("quorum", "any"), ("every", "soon")];
     assert_eq!(editor.submit_form(form, &shown, &typed).status, 422);
     // A stale form that matches the stored values is not a conflict.
-    assert_eq!(
-        editor
-            .submit_form(form, &shown, &[("quorum", "any")])
-            .status,
-        303
-    );
+    editor
+        .submit_form(form, &shown, &[("quorum", "any")])
+        .assert_saved();
 }
 
 #[test]
@@ -451,8 +448,7 @@ fn a_channel_or_route_without_a_name_gets_an_unused_one() {
     }
     let channel = cli.json(&["channel", "show", "webhook"]);
     for expected in ["webhook", "webhook-2"] {
-        let saved = submit("/new/route", &[("to", channel["id"].as_str().unwrap())]);
-        assert_eq!(saved.status, 303, "{}", saved.body);
+        submit("/new/route", &[("to", channel["id"].as_str().unwrap())]).assert_saved();
         let routes = cli.rows(&["route", "list"]);
         assert!(routes.iter().any(|it| it["name"] == expected), "{routes:?}");
     }
@@ -529,8 +525,9 @@ fn untouched_fields_keep_their_values_and_an_untouched_form_saves_nothing() {
     ] {
         let submit = |name: &str, typed: &[(&str, &str)]| {
             let form = format!("{list}/{name}/edit");
-            let saved = editor.submit_form(&form, &editor.get(&form), typed);
-            assert_eq!(saved.status, 303, "{form}: {}", saved.body);
+            editor
+                .submit_form(&form, &editor.get(&form), typed)
+                .assert_saved();
         };
         let version = || value(&editor.get(&format!("{list}/{name}/edit")), "version");
         let before = version();

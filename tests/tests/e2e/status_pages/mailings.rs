@@ -13,6 +13,7 @@ use vigilmon_tests::command_line::{add_project, json, ok};
 use vigilmon_tests::mail::{HOLD, Mail, MailServer};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{background, wait};
 
 mod backdated;
@@ -285,6 +286,10 @@ fn an_unavailable_server_skips_nobody_and_a_rejection_affects_one_recipient() {
     acme.smtp.refuse(&[(&sender, "421 shutting down")]);
     acme.post("Canceled");
     acme.wait_for_error("421 shutting down");
+    Visitor::operator(&acme.up)
+        .get("/publish/pages/acme")
+        .shows("3 emails are waiting.")
+        .shows("Last email error: ");
     let doctor = acme.cli.run(&["doctor", "-o", "json"]).out;
     assert!(doctor.contains("acme cannot email"), "{doctor}");
     ok(&acme.cli, "status-page edit acme --subscriptions off");

@@ -1,12 +1,13 @@
 //! Adds a region to all monitors, removes it from them, changes its sharing, or deletes it.
 
-use axum::extract::Path;
+use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use vigilmon_api::api;
 use vigilmon_api::api::{Admin, ApiError, Editor, Resources};
 use vigilmon_common::quorum::Policy;
 
-use crate::pages::{PageResult, error_page, see_other, unknown};
+use crate::pages::forms::saved;
+use crate::pages::{Frame, PageResult, Pages, RenderMode, error_page, see_other, unknown};
 
 /// The most rejected monitors that the error page lists.
 const LISTED_MAX: usize = 5;
@@ -21,7 +22,12 @@ pub(super) fn would_make_two_regions(resources: &Resources, region: &str) -> boo
     })
 }
 
-pub(crate) async fn act(ctx: Editor, Path((id, action)): Path<(String, String)>) -> PageResult {
+pub(crate) async fn act(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path((id, action)): Path<(String, String)>,
+) -> PageResult {
     let request = match action.as_str() {
         "assign" => request!(ReassignRegionRequest { new_region: id }),
         "unassign" => request!(ReassignRegionRequest { old_region: id }),
@@ -41,7 +47,17 @@ pub(crate) async fn act(ctx: Editor, Path((id, action)): Path<(String, String)>)
         _ => return Ok(unknown("action")),
     };
     let problems = match api::config::reassign_region(&ctx, request).await {
-        Ok(_) => return Ok(see_other("/agents")),
+        Ok(mut done) => {
+            let frame = Frame::new(&pages, &ctx, "agents", "Agents");
+            done.warnings.extend(saved::grouped_advice(&done.steps));
+            return Ok(saved::respond(
+                frame,
+                &render_mode,
+                "Regions updated",
+                "/agents",
+                done.warnings,
+            ));
+        }
         Err(ApiError::Invalid(problems)) => problems,
         Err(error) => return Err(error.into()),
     };

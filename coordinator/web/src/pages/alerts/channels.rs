@@ -10,6 +10,7 @@ use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::delivery::Retries;
 use vigilmon_common::time::Time;
+use vigilmon_proto::v1;
 
 use super::silences::Silences;
 use crate::pages::components::code_spans::CodeSpans;
@@ -152,6 +153,12 @@ pub(crate) fn new_channel_path(ctx: &Viewer) -> &'static str {
     } else {
         "/new/channel/ntfy"
     }
+}
+
+/// The warning for a test that has not succeeded. A slow recipient can still accept it.
+fn test_warning(result: &v1::TestChannelResponse) -> Option<String> {
+    let detail = result.detail.trim_end_matches('.');
+    (!result.delivered).then(|| format!("the test failed or is still pending: {detail}"))
 }
 
 fn path(id: impl Display) -> String {

@@ -23,8 +23,9 @@ use crate::pages::components::format::event_label;
 use crate::pages::components::params::link;
 use crate::pages::forms::fields::watched_names;
 use crate::pages::forms::filter_form::{FilterErrors, parse_labels};
+use crate::pages::forms::saved;
 use crate::pages::monitors::monitor::actions::ConfirmationForm;
-use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed};
+use crate::pages::{Frame, PageResult, Pages, RenderMode, unconfirmed};
 
 pub(crate) mod form;
 
@@ -310,7 +311,9 @@ fn recipient_row(recipient: &SelectedChannel, routing: &Routing) -> RecipientRow
 }
 
 pub(crate) async fn remove(
+    State(pages): State<Pages>,
     ctx: Editor,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
     Form(form): Form<ConfirmationForm>,
 ) -> PageResult {
@@ -318,6 +321,14 @@ pub(crate) async fn remove(
         return Ok(unconfirmed("route"));
     }
     let request = request!(DeleteRouteRequest { r#ref: reference });
-    api::route::delete(&ctx, request).await?;
-    Ok(see_other(LIST))
+    let deleted = api::route::delete(&ctx, request).await?;
+    let frame = Frame::new(&pages, &ctx, "alerts", "Routing");
+    let warnings = saved::with_unrouted(deleted.warnings, deleted.unheard);
+    Ok(saved::respond(
+        frame,
+        &render_mode,
+        "Route deleted",
+        LIST,
+        warnings,
+    ))
 }

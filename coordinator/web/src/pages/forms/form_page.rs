@@ -13,6 +13,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_proto::keys::{MAINTENANCE, ROUTE, SILENCE};
 
 use super::fields::{Fields, Form, FormOptions, FormValues, OverwrittenField, Values};
+use super::saved;
 use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::monitors::monitor::preview::Preview;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
@@ -308,6 +309,17 @@ impl<M: Default + 'static> FormRequest<'_, M> {
             problems.add("name", "must not be empty", "enter a name");
         }
         name.to_owned()
+    }
+
+    /// The response to a form that was saved. It continues to `path` after showing any warnings.
+    pub(crate) fn saved_response(
+        &self,
+        heading: &str,
+        path: &str,
+        warnings: Vec<String>,
+    ) -> Response {
+        let frame = Frame::new(self.pages, self.ctx, self.nav_item, heading);
+        saved::respond(frame, &self.render_mode, heading, path, warnings)
     }
 
     /// The response to a form that could not be saved. `submitted` is the parsed form.

@@ -16,6 +16,7 @@ use crate::pages::forms::fields::{
     field_layout,
 };
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
+use crate::pages::forms::saved::with_unrouted;
 use crate::pages::heartbeats::path;
 use crate::pages::monitors::monitor::form::{HEARTBEAT_PATH, kinds};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
@@ -204,7 +205,12 @@ async fn handle_form(
         submit(form_request.ctx, problems, request, validate_create, create).await
     };
     match saved {
-        Ok(saved) => Ok(see_other(&path(saved.id))),
+        // The page of a new heartbeat shows its ping URL and its recipients.
+        Ok(saved) if stored.is_none() => Ok(see_other(&path(saved.id))),
+        Ok(saved) => {
+            let warnings = with_unrouted(saved.warnings, saved.unheard);
+            Ok(form_request.saved_response("Heartbeat saved", &path(saved.id), warnings))
+        }
         Err(error) => form_request.error_response(values, &spec, error),
     }
 }

@@ -20,12 +20,12 @@ use vigilmon_common::objective::Relabeling;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
-use vigilmon_proto::convert;
+use vigilmon_proto::{convert, v1};
 
 use super::overview::OverviewQuery;
 use crate::pages::forms::fields::{FormValues, format_problem};
-use crate::pages::forms::form_page;
 use crate::pages::forms::form_page::field_problems;
+use crate::pages::forms::{form_page, saved};
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
 
 mod labels;
@@ -163,9 +163,16 @@ impl Batch {
                 )),
             };
             match result {
-                Ok(is_unrouted) => {
+                Ok(changed) => {
                     self.outcome.changed += 1;
-                    self.outcome.unrouted += usize::from(is_unrouted);
+                    self.outcome.unrouted += usize::from(changed.unheard.is_some());
+                    // Pausing and resuming change no setting that advice could concern.
+                    if self.action == Action::Label {
+                        let (name, advice) = (changed.name, changed.advice);
+                        self.outcome
+                            .steps
+                            .push(request!(ConfigStep { name, advice }));
+                    }
                 }
                 Err(error) => {
                     let name = Some(monitor.spec.name.to_string());
@@ -237,10 +244,9 @@ enum Change {
 }
 
 impl Change {
-    /// Returns whether the change left the monitor unrouted.
-    async fn apply(&self, ctx: &Editor, monitor: &Monitor) -> api::Result<bool> {
+    async fn apply(&self, ctx: &Editor, monitor: &Monitor) -> api::Result<v1::Monitor> {
         let r#ref = monitor.id.to_string();
-        let changed = match self {
+        Ok(match self {
             Self::Pause => {
                 api::monitor::pause(ctx, request!(PauseMonitorRequest { r#ref })).await?
             }
@@ -248,8 +254,7 @@ impl Change {
                 api::monitor::resume(ctx, request!(ResumeMonitorRequest { r#ref })).await?
             }
             Self::Label(edit) => edit.apply(ctx, monitor.id).await?,
-        };
-        Ok(changed.unheard.is_some())
+        })
     }
 }
 
@@ -409,7 +414,16 @@ pub(crate) async fn submit(
     }
     if problems.is_empty() && batch.failures.is_empty() {
         let query = OverviewQuery::parse(values.one("view"));
-        return Ok(see_other(&batch.outcome.link(action, &query)));
+        let frame = Frame::new(&pages, &ctx, "overview", "Monitors saved");
+        let path = batch.outcome.link(action, &query);
+        let warnings = saved::grouped_advice(&batch.outcome.steps);
+        return Ok(saved::respond(
+            frame,
+            &render_mode,
+            "Monitors saved",
+            &path,
+            warnings,
+        ));
     }
     let page = BulkPage::new(&pages, &ctx, batch, values, problems);
     Ok(page.respond(&render_mode, StatusCode::UNPROCESSABLE_ENTITY))

@@ -13,8 +13,7 @@ use super::{LIST, path};
 use crate::pages::components::params::Params;
 use crate::pages::forms::fields::{Form, FormValues, Group, Layout, field_layout};
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
-use crate::pages::forms::saved;
-use crate::pages::{Frame, PageResult, Pages, RenderMode};
+use crate::pages::{PageResult, Pages, RenderMode};
 
 /// The field that lists the page's entries.
 const ENTRIES: &str = "monitors";
@@ -222,15 +221,7 @@ async fn handle_form(
     };
     match saved {
         Ok(saved) => {
-            let frame = Frame::new(form_request.pages, ctx, "status-pages", "Status page saved");
-            let (mode, path) = (&form_request.render_mode, path(saved.id));
-            Ok(saved::respond(
-                frame,
-                mode,
-                "Status page saved",
-                &path,
-                saved.warnings,
-            ))
+            Ok(form_request.saved_response("Status page saved", &path(saved.id), saved.warnings))
         }
         Err(error) => form_request.error_response(values, &page, error),
     }

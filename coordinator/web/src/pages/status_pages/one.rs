@@ -56,6 +56,11 @@ struct DetailPage {
     post_form: PostForm,
     is_title_optional: bool,
     submit_label: String,
+    /// Whether subscriptions are enabled without an SMTP server.
+    lacks_smtp: bool,
+    waiting_emails: usize,
+    /// It outlives later successes. Empty if there is none.
+    last_email_error: String,
     edit_form: EditForm,
     open: Vec<NoticeRow>,
     past: Vec<NoticeRow>,
@@ -126,7 +131,15 @@ pub(super) fn respond(
     post_form.preselect_status(&open);
     let subscribers = ctx.resources().subscriber_count(one.page.id);
     let is_backdated = post_form.period.is_some();
-    let submit_label = match one.page.subscriptions && subscribers > 0 && !is_backdated {
+    let has_smtp = api::channel::can_send_email(ctx);
+    let (waiting_emails, last_email_error) =
+        ctx.mailing_status(one.page.id)
+            .map_or_else(Default::default, |it| {
+                let remaining: usize = it.jobs.iter().map(|(_, remaining, _)| remaining).sum();
+                (remaining + it.confirmations, it.last_error)
+            });
+    let sends_emails = one.page.subscriptions && !is_backdated;
+    let submit_label = match sends_emails && has_smtp && subscribers > 0 {
         true => format!("Post and email {}", counted(subscribers, "subscriber")),
         false => "Post".to_owned(),
     };
@@ -134,6 +147,9 @@ pub(super) fn respond(
     let page = DetailPage {
         is_title_optional: post_form.selects_by_title() && !needs_title(&details, &one.posts),
         submit_label,
+        lacks_smtp: sends_emails && !has_smtp,
+        waiting_emails,
+        last_email_error,
         frame,
         snippets: snippets(&row.url, &one.page),
         row,

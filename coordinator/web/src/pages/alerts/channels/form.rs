@@ -21,7 +21,7 @@ use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::CHANNEL;
 use vigilmon_proto::v1;
 
-use super::{LIST, path};
+use super::{LIST, path, test_warning};
 use crate::pages::components::params::Params;
 use crate::pages::forms::fields::{
     FieldLayout, Form, FormValues, Group, Layout, field_layout, title,
@@ -304,8 +304,14 @@ async fn handle_submit(
     if let Some(channel) = edited.as_ref().filter(|it| it.disabled.is_none())
         && let Some(response) = form_request.skip_untouched(&values)
     {
-        if wants_test {
-            send_test(form_request.ctx, channel.id.to_string()).await?;
+        if wants_test
+            && let Some(warning) = send_test(form_request.ctx, channel.id.to_string()).await
+        {
+            return Ok(form_request.saved_response(
+                "Channel unchanged",
+                &path(channel.id),
+                vec![warning],
+            ));
         }
         return Ok(response);
     }
@@ -347,17 +353,12 @@ async fn handle_submit(
         submit(ctx, problems, request, validate_create, create).await
     };
     match saved {
-        Ok(saved) => {
-            let id = saved.id.clone();
-            let response = after_save(&form_request, saved);
-            // An error page must not replace a secret or a warning.
-            if wants_test
-                && let Err(error) = send_test(ctx, id).await
-                && response.status().is_redirection()
-            {
-                return Err(error.into());
+        Ok(mut saved) => {
+            if wants_test {
+                let warning = send_test(ctx, saved.id.clone()).await;
+                saved.warnings.extend(warning);
             }
-            Ok(response)
+            Ok(after_save(&form_request, saved))
         }
         Err(error) => form_request.error_response(values, &channel, error),
     }
@@ -370,11 +371,14 @@ fn proposed_name(ctx: &Editor, kind: &str) -> String {
     Names::new(taken).unused(kind)
 }
 
-/// Sends a test notification. The channel's page shows the result.
-async fn send_test(ctx: &Editor, r#ref: String) -> api::Result<()> {
+/// Sends a test notification, and returns a warning unless it arrives. An error is a warning too,
+/// because an error page would replace a generated secret.
+async fn send_test(ctx: &Editor, r#ref: String) -> Option<String> {
     let request = request!(TestChannelRequest { r#ref });
-    Box::pin(api::delivery::test_within(ctx, request, TEST_WAIT)).await?;
-    Ok(())
+    match Box::pin(api::delivery::test_within(ctx, request, TEST_WAIT)).await {
+        Ok(result) => test_warning(&result),
+        Err(error) => Some(format!("the test could not be completed: {error}")),
+    }
 }
 
 /// Redirects to the channel, unless there is a generated secret or a warning to show.

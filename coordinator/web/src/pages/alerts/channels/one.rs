@@ -232,7 +232,7 @@ pub(crate) async fn act(
         "test" | "test-critical" | "report" => {
             let (report, critical) = (action == "report", action == "test-critical");
             // The channel's page shows the result, or that the test is still pending.
-            api::delivery::test_within(
+            let result = api::delivery::test_within(
                 &ctx,
                 request!(TestChannelRequest {
                     r#ref,
@@ -244,6 +244,16 @@ pub(crate) async fn act(
             .await?;
             // A rotation has no deliveries of its own.
             let recipient = if channel.kind.is_rotation() {
+                if let Some(warning) = super::test_warning(&result) {
+                    let frame = Frame::new(&pages, &ctx, "alerts", "Rotation");
+                    return Ok(saved::respond(
+                        frame,
+                        &render_mode,
+                        "Rotation tested",
+                        &path(id),
+                        vec![warning],
+                    ));
+                }
                 ctx.routing().expand(&[id]).first().copied()
             } else {
                 None
@@ -261,10 +271,12 @@ pub(crate) async fn act(
         "resend" => resend::submit(&pages, &ctx, &render_mode, &channel, &values).await?,
         "remove" if values.one("sure") != "yes" => unconfirmed("channel"),
         "remove" => {
-            api::channel::delete(&ctx, request!(DeleteChannelRequest { r#ref })).await?;
+            let deleted =
+                api::channel::delete(&ctx, request!(DeleteChannelRequest { r#ref })).await?;
             let frame = Frame::new(&pages, &ctx, "alerts", "Channel");
-            let warnings = Vec::from_iter(api::rotation::deletion_warning(&ctx, &channel));
-            saved::respond(frame, &render_mode, "Rotation deleted", LIST, warnings)
+            let warning = api::rotation::deletion_warning(&ctx, &channel);
+            let warnings = saved::with_unrouted(warning, deleted.unheard);
+            saved::respond(frame, &render_mode, "Channel deleted", LIST, warnings)
         }
         _ => unknown("action"),
     })

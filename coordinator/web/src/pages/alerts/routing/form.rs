@@ -7,7 +7,6 @@ use axum::response::Response;
 use vigilmon_api::api;
 use vigilmon_api::api::route::{create, update, validate_create, validate_update};
 use vigilmon_api::api::{Editor, Viewer};
-use vigilmon_common::notify::gaps::filtered_webhooks_warning;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::target_list::Names;
 use vigilmon_proto::convert::channel::route_to_wire;
@@ -17,8 +16,8 @@ use vigilmon_proto::v1;
 use super::LIST;
 use crate::pages::forms::fields::{Form, FormValues, Group, Layout, field_layout};
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
-use crate::pages::forms::saved;
-use crate::pages::{Frame, PageResult, Pages, RenderMode};
+use crate::pages::forms::saved::with_unrouted;
+use crate::pages::{PageResult, Pages, RenderMode};
 
 static LAYOUT: Layout = Layout {
     groups: &[
@@ -173,19 +172,8 @@ async fn handle_form(form_request: FormRequest<'_, v1::Route>, values: FormValue
     };
     match saved {
         Ok(saved) => {
-            // The list of routes shows the API's other warnings itself.
-            let stored = api::route::find(ctx, &saved.id)?;
-            let warning = filtered_webhooks_warning(&stored, &ctx.routing().channels);
-            let unmatched = api::subjects::with(ctx, |it| it.route_warning(&stored));
-            let frame = Frame::new(form_request.pages, ctx, "alerts", "Route saved");
-            let (mode, path) = (&form_request.render_mode, path(saved.id));
-            Ok(saved::respond(
-                frame,
-                mode,
-                "Route saved",
-                &path,
-                warning.into_iter().chain(unmatched).collect(),
-            ))
+            let warnings = with_unrouted(saved.warnings, saved.unheard);
+            Ok(form_request.saved_response("Route saved", &path(saved.id), warnings))
         }
         Err(error) => form_request.error_response(values, &route, error),
     }

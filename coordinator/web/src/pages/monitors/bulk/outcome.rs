@@ -3,6 +3,7 @@
 //! The URL holds only the action and numbers, so a crafted link cannot put text on the page.
 
 use vigilmon_common::plural::counted;
+use vigilmon_proto::v1;
 
 use super::{Action, SELECTED_MAX};
 use crate::pages::components::params::Params;
@@ -13,6 +14,8 @@ pub(super) struct Outcome {
     pub(super) changed: usize,
     /// How many of the changed monitors no longer notify any channel.
     pub(super) unrouted: usize,
+    /// The API's advice for each monitor. It is shown before the redirect.
+    pub(super) steps: Vec<v1::ConfigStep>,
 }
 
 /// The text of an [`Outcome`].
@@ -62,6 +65,7 @@ impl Notice {
         let outcome = Outcome {
             changed: params.one("changed").parse().unwrap_or_default(),
             unrouted: params.one("unrouted").parse().unwrap_or_default(),
+            steps: Vec::new(),
         };
         outcome.notice(Action::parse(params.one("done"))?)
     }

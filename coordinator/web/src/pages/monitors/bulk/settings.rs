@@ -124,6 +124,7 @@ pub(super) async fn apply(
                 return Ok(Outcome {
                     changed: monitors.len(),
                     unrouted: usize::try_from(unrouted).unwrap_or(usize::MAX),
+                    steps: applied.steps,
                 });
             }
             Err(ApiError::Conflict { .. }) => {}

@@ -27,6 +27,7 @@ use crate::pages::forms::fields::{Form, FormValues, title};
 use crate::pages::forms::form_page::{
     FILL, FormMode, FormPage, FormRequest, Link, Stored, field_problems, version,
 };
+use crate::pages::forms::saved::with_unrouted;
 use crate::pages::monitors::check;
 use crate::pages::monitors::check::ROWS;
 use crate::pages::{PageResult, Pages, RenderMode, plain_error, see_other, unknown};
@@ -368,17 +369,17 @@ async fn submit(
         spec: Some(spec),
         ..Default::default()
     });
-    let saved = match form_request.edited_id() {
-        Some(r#ref) => {
-            let request = request!(UpdateMonitorRequest { r#ref, monitor });
-            Box::pin(api::monitor::update(form_request.ctx, request)).await?
-        }
-        None => {
-            let request = request!(CreateMonitorRequest { monitor });
-            Box::pin(api::monitor::create_from(form_request.ctx, request, source)).await?
-        }
+    let Some(r#ref) = form_request.edited_id() else {
+        let request = request!(CreateMonitorRequest { monitor });
+        let created =
+            Box::pin(api::monitor::create_from(form_request.ctx, request, source)).await?;
+        // The page of a new monitor shows its warnings.
+        return Ok(see_other(&path(created.id)));
     };
-    Ok(see_other(&path(saved.id)))
+    let request = request!(UpdateMonitorRequest { r#ref, monitor });
+    let saved = Box::pin(api::monitor::update(form_request.ctx, request)).await?;
+    let warnings = with_unrouted([saved.advice], saved.unheard);
+    Ok(form_request.saved_response("Monitor saved", &path(saved.id), warnings))
 }
 
 /// The form with each region's result next to it.

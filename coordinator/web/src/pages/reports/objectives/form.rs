@@ -14,7 +14,7 @@ use vigilmon_proto::v1;
 use super::PATH;
 use crate::pages::forms::fields::{Form, FormValues, Group, Layout, field_layout};
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
-use crate::pages::{PageResult, Pages, RenderMode, see_other};
+use crate::pages::{PageResult, Pages, RenderMode};
 
 static LAYOUT: Layout = Layout {
     groups: &[Group {
@@ -142,7 +142,7 @@ async fn handle_form(form: FormRequest<'_, v1::Objective>, values: FormValues) -
         submit(form.ctx, problems, request, validate_create, create).await
     };
     match saved {
-        Ok(saved) => Ok(see_other(&path(saved.id))),
+        Ok(saved) => Ok(form.saved_response("Objective saved", &path(saved.id), saved.warnings)),
         Err(error) => form.error_response(values, &settings, error),
     }
 }
