@@ -7,7 +7,7 @@ use vigilmon_tests::programs::Build;
 use vigilmon_tests::up::{Options, REGIONS, Up};
 
 /// The number of values of the label `team`.
-const TEAMS: usize = 20;
+pub(crate) const TEAMS: usize = 20;
 
 pub(crate) struct Installation {
     pub(crate) agents: [Agent; REGIONS.len()],

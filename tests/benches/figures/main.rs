@@ -4,6 +4,7 @@
 //! benchmark that cannot complete does. With `tests/run bench --baseline`, some also measure another
 //! commit.
 
+mod aged;
 mod alerts;
 mod api;
 mod baseline;
@@ -81,6 +82,7 @@ const DURING_OUTAGE: &[Benchmark] = &[
 ];
 /// These run only if they are named.
 const OPTIONAL: &[Benchmark] = &[
+    ("aged", aged::print),
     ("soak", soak::print),
     (checks::ping::NAME, checks::ping::print),
     ("storage", storage::print),

@@ -30,11 +30,7 @@ impl CpuClock {
 
     /// Like [`Self::measure`], for a number of processes that varies.
     pub(crate) fn measure_all(processes: &[u32], span: Duration) -> Vec<f64> {
-        let clock = |&process| Self {
-            process,
-            threads: HashMap::new(),
-        };
-        let mut clocks: Vec<Self> = processes.iter().map(clock).collect();
+        let mut clocks: Vec<Self> = processes.iter().copied().map(Self::new).collect();
         let mut read = || clocks.iter_mut().map(Self::read).collect::<Vec<_>>();
         let (start, before) = (Instant::now(), read());
         let mut after = before.clone();
@@ -44,6 +40,19 @@ impl CpuClock {
         }
         let seconds = |(after, before): (u64, u64)| (after - before) as f64 / 1e9;
         after.into_iter().zip(before).map(seconds).collect()
+    }
+
+    /// The seconds of CPU that a process uses during `action`. It omits threads that end meanwhile.
+    pub(crate) fn measure_action(process: u32, action: impl FnOnce()) -> f64 {
+        let mut clock = Self::new(process);
+        let before = clock.read();
+        action();
+        (clock.read() - before) as f64 / 1e9
+    }
+
+    fn new(process: u32) -> Self {
+        let threads = HashMap::new();
+        Self { process, threads }
     }
 
     fn read(&mut self) -> u64 {
