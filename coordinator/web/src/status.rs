@@ -26,6 +26,7 @@ use axum::http::header::{
     ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, VARY,
     X_CONTENT_TYPE_OPTIONS,
 };
+use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::any;
@@ -37,8 +38,7 @@ use vigilmon_common::duration;
 use vigilmon_common::status_page::subscriber::LinkPurpose;
 use vigilmon_common::uptime::DAY;
 
-use self::cache::Cache;
-use self::document::Document;
+use self::cache::{Cache, DocumentKey};
 use self::page::not_found;
 use self::password::PasswordGate;
 use self::view::DAYS;
@@ -66,6 +66,7 @@ mod simple_page;
 mod subscribe;
 mod view;
 mod visit;
+mod workers;
 
 /// The path prefix of status pages, except on custom domains.
 const PATH_PREFIX: &str = "/status/";
@@ -199,51 +200,50 @@ impl PublicPages {
             }
             visit.is_locked = false;
         }
-        match visit.path.as_str() {
-            "subscribe" => subscribe::form(&self.0.access, &visit, request).await,
-            _ if visit.is_private() => self.document(&visit, &request),
-            _ => cors::apply(request.method(), visit.is_for_machines(), || {
-                self.document(&visit, &request)
-            }),
+        if visit.path == "subscribe" {
+            return subscribe::form(&self.0.access, &visit, request).await;
         }
+        let (request, _) = request.into_parts();
+        let response = self.content(&visit, &request).await;
+        let response =
+            response.unwrap_or_else(|| not_found(Some((&visit.public.page, &visit.page_link()))));
+        let is_shared = visit.is_for_machines() && !visit.is_private();
+        cors::apply(&request.method, is_shared, response)
     }
 
-    fn document(&self, visit: &Visit, request: &Request) -> Response {
+    /// `None` if the page has no such path.
+    async fn content(&self, visit: &Visit, request: &Parts) -> Option<Response> {
         let (public, path) = (&visit.public, visit.path.as_str());
-        if !matches!(*request.method(), Method::GET | Method::HEAD) {
+        if !matches!(request.method, Method::GET | Method::HEAD) {
             let allowed = [(ALLOW, "GET, HEAD")];
-            return (StatusCode::METHOD_NOT_ALLOWED, allowed).into_response();
+            return Some((StatusCode::METHOD_NOT_ALLOWED, allowed).into_response());
         }
-        let request_headers = request.headers();
-        let now = || self.current(public);
-        if let Some(endpoint) = visit.kuma {
-            return now().kuma(endpoint).respond(request_headers);
-        }
-        let send = |document: Option<&Document>| {
-            document.map(|document| document.respond(request_headers))
+        let key = match (visit.kuma, path) {
+            (Some(endpoint), _) => DocumentKey::Kuma(endpoint),
+            (None, "") => DocumentKey::Page(visit.mount),
+            (None, page::HISTORY) => DocumentKey::History(visit.mount),
+            (None, "summary.json") => DocumentKey::Summary,
+            (None, "feed.atom") => DocumentKey::Feed,
+            (None, "logo") => return logo(public),
+            (None, "live") => return Some(live::stream(self, public, &request.uri)),
+            (None, _) => match notice::number(path) {
+                Some(number) => DocumentKey::Notice(visit.mount, number),
+                None => return self.badge(visit, request).await,
+            },
         };
-        let found = match path {
-            "" => send(now().html(visit.mount)),
-            page::HISTORY => send(now().history(visit.mount)),
-            "summary.json" => send(now().summary()),
-            "feed.atom" => send(now().feed(&self.0.public_url)),
-            "logo" => logo(public),
-            "live" => return live::stream(self, public, request.uri()),
-            _ if notice::number(path).is_some() => {
-                let found = notice::number(path).and_then(|it| now().notice(visit.mount, it));
-                send(found.as_deref())
-            }
-            _ => {
-                let group = parameter(request.uri(), "group");
-                let badge = path.strip_prefix("badge/");
-                let badge = badge.and_then(|name| name.strip_suffix(".svg"));
-                badge.and_then(|name| match badge_days(request.uri()) {
-                    Ok(days) => send(now().badge(name, group.as_deref(), days).as_ref()),
-                    Err(reason) => Some((StatusCode::BAD_REQUEST, reason).into_response()),
-                })
-            }
+        Some(self.document(public, key).await?.respond(&request.headers))
+    }
+
+    async fn badge(&self, visit: &Visit, request: &Parts) -> Option<Response> {
+        let name = visit.path.strip_prefix("badge/")?.strip_suffix(".svg")?;
+        let days = match badge_days(&request.uri) {
+            Ok(days) => days,
+            Err(reason) => return Some((StatusCode::BAD_REQUEST, reason).into_response()),
         };
-        found.unwrap_or_else(|| not_found(Some((&public.page, &visit.page_link()))))
+        let group = parameter(&request.uri, "group");
+        let rendered = self.current(&visit.public).await;
+        let badge = rendered.badge(name, group.as_deref(), days)?;
+        Some(badge.respond(&request.headers))
     }
 }
 
@@ -296,9 +296,8 @@ async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
             let target = format!("{page}{separator}{path}{}", query.unwrap_or_default());
             return Redirect::temporary(&target).into_response();
         }
-        return cors::apply(request.method(), cors::is_machine_readable(path), || {
-            not_found(None)
-        });
+        let is_for_machines = cors::is_machine_readable(path);
+        return cors::apply(request.method(), is_for_machines, not_found(None));
     };
     let visit = Visit::new(public, Mount::Path, path, client_address(&request));
     pages.respond(visit, request).await

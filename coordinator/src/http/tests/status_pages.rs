@@ -1,15 +1,21 @@
 //! Public status pages over a real connection.
 
+use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
-use axum::http::{StatusCode, Uri};
+use axum::body::{Body, to_bytes};
+use axum::http::{Request, StatusCode, Uri};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
 use vigilmon_common::name::Region;
 use vigilmon_common::status_page::notice::PostDraft;
-use vigilmon_common::status_page::{Language, PostStatus, StatusPage, StatusPageDraft};
+use vigilmon_common::status_page::{
+    Language, PasswordHash, PostStatus, StatusPage, StatusPageDraft,
+};
 use vigilmon_engine::engine::Actor;
 use vigilmon_web::hosts::Hosts;
 use vigilmon_web::status::{PublicPages, live};
@@ -349,22 +355,112 @@ async fn an_invalid_badge_period_is_rejected_with_a_reason() {
     fixture.stop().await;
 }
 
+fn public_pages(fixture: &Fixture) -> PublicPages {
+    let url = "http://127.0.0.1:8440";
+    let hosts = Arc::new(Hosts::new(&url.parse().unwrap(), None));
+    let (access, key) = (fixture.engine.clone().into(), fixture.key.clone());
+    PublicPages::new(access, key, None, url, hosts, CancellationToken::new())
+}
+
+/// Runs a test with a page of one heartbeat, on a runtime with a single blocking thread.
+fn with_one_blocking_thread(test: impl AsyncFnOnce(&Fixture, &PublicPages, &str)) {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = runtime.enable_all().max_blocking_threads(1).build();
+    runtime.unwrap().block_on(Box::pin(async {
+        let fixture = Fixture::start().await;
+        let ping = format!("/ping/{}", fixture.heartbeat("import").await.token);
+        page(&fixture, &["import".to_owned()], "Acme").await;
+        test(&fixture, &public_pages(&fixture), &ping).await;
+        fixture.stop().await;
+    }));
+}
+
+/// Occupies that thread, and so stalls every rebuild, until the result is dropped.
+fn stall() -> std::sync::mpsc::Sender<()> {
+    let (release, stalled) = std::sync::mpsc::channel();
+    tokio::task::spawn_blocking(move || stalled.recv());
+    release
+}
+
+/// Looks the page up now, and requests its HTML when polled.
+fn visit(pages: &PublicPages) -> Pin<Box<dyn Future<Output = String>>> {
+    let request = Request::get("/").header("host", HOST);
+    let request = request.body(Body::empty()).unwrap();
+    let domain = pages.custom_domain(&request).unwrap();
+    Box::pin(async move {
+        let response = domain.respond(request, [127, 0, 0, 1].into()).await;
+        let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();
+        String::from_utf8_lossy(&body).into_owned()
+    })
+}
+
+async fn replace_entry(fixture: &Fixture, name: &str, password: Option<PasswordHash>) {
+    let draft = StatusPageDraft {
+        slug: "acme".to_owned(),
+        title: "Acme".to_owned(),
+        monitors: vec![format!("import={name}")],
+        host: HOST.to_owned(),
+        password,
+        ..StatusPageDraft::default()
+    };
+    let (engine, by) = (&fixture.engine, Actor::coordinator());
+    let id = engine.status_page("acme").unwrap().page.id;
+    let saved = engine.save_status_page(by, draft, None, Some((id, None)));
+    saved.await.unwrap();
+}
+
+#[test]
+fn a_stalled_rebuild_delays_no_ping_and_serves_all_waiting_visitors_despite_changes() {
+    with_one_blocking_thread(async |fixture, pages, ping| {
+        let (release, mut visits) = (stall(), [visit(pages), visit(pages)]);
+        for waiting in &mut visits {
+            let is_waiting = timeout(Duration::ZERO, waiting).await.is_err();
+            assert!(is_waiting, "the page was built on the runtime's thread");
+        }
+        let mut changes = fixture.engine.changes();
+        assert_eq!(fixture.get("x", ping).await.status, 200);
+        timeout(TEST_TIMEOUT, changes.changed())
+            .await
+            .unwrap()
+            .unwrap();
+        drop(release);
+        let [first, second] = visits;
+        let html = first.await;
+        let _release = stall();
+        let second = timeout(TEST_TIMEOUT, second).await;
+        assert_eq!(second.expect("the second visitor needs no thread"), html);
+    });
+}
+
+#[test]
+fn a_visitor_gets_only_the_version_of_the_page_that_admitted_it() {
+    with_one_blocking_thread(async |fixture, pages, _| {
+        let names = ["Removed entry", "Public entry", "Private entry"];
+        let shown = |html: String| names.map(|name| html.contains(name));
+        replace_entry(fixture, names[0], None).await;
+        assert_eq!(shown(visit(pages).await), [true, false, false]);
+        replace_entry(fixture, names[1], None).await;
+        assert_eq!(shown(visit(pages).await), [false, true, false]);
+
+        let admitted = visit(pages);
+        let password = PasswordHash::new("$argon2id$unused".to_owned());
+        replace_entry(fixture, names[2], Some(password)).await;
+        // The first event of a stream builds the private snapshot, and exceeds this limit.
+        let private = fixture.engine.status_page("acme").unwrap();
+        let events = live::stream(pages, &private, &Uri::from_static("/live"));
+        to_bytes(events.into_body(), 0).await.unwrap_err();
+        assert_eq!(shown(admitted.await), [false, true, false]);
+        assert_eq!(shown(visit(pages).await), [false; 3]);
+    });
+}
+
 /// Calls the handler directly, because the fixture's connection limit is below the stream limit.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_live_stream_beyond_256_is_rejected_until_one_ends() {
     let fixture = Fixture::start().await;
     fixture.heartbeat("import").await;
     page(&fixture, &["import".to_owned()], "Acme").await;
-    let url = "http://127.0.0.1:8440";
-    let hosts = Arc::new(Hosts::new(&url.parse().unwrap(), None));
-    let pages = PublicPages::new(
-        fixture.engine.clone().into(),
-        fixture.key.clone(),
-        None,
-        url,
-        hosts,
-        CancellationToken::new(),
-    );
+    let pages = public_pages(&fixture);
     let one = fixture.engine.status_page("acme").unwrap();
     let open = || live::stream(&pages, &one, &Uri::from_static("/status/acme/live"));
 

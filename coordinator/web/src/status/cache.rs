@@ -2,13 +2,12 @@
 //!
 //! A page is rendered again when its content changes, and after a minute for time-dependent values.
 //! The engine's change counter grows with each batch of results, so it only triggers revalidation
-//! ([`PublicPages::current`]). It does not grow when a maintenance window starts or ends, so a
+//! ([`PublicPages::refresh`]). It does not grow when a maintenance window starts or ends, so a
 //! rendered page also expires at that time.
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
@@ -25,15 +24,17 @@ use super::kuma::{self, Endpoint};
 use super::page::Content;
 use super::view::View;
 use super::visit::Mount;
+use super::workers::Workers;
 use super::{PublicPages, badge, feed, page};
 
 /// How stale time-dependent values, such as today's uptime, may be.
 const MAX_AGE: Duration = Duration::from_secs(60);
-/// The maximum number of cached notices of a page.
-const NOTICES_MAX: usize = 200;
+/// A page's notices are evicted when it has this many cached documents.
+const DOCUMENTS_MAX: usize = 200;
 
 pub(super) struct Cache {
     rendered: Mutex<HashMap<StatusPageId, Arc<Rendered>>>,
+    workers: Workers,
     /// Distinguishes the marks of this process from those of others.
     boot: u64,
     marks: AtomicU64,
@@ -53,21 +54,26 @@ pub(super) struct Rendered {
     maintenance_version: u64,
     /// The engine's change counter at the last revalidation.
     seen: AtomicU64,
-    /// One for `/status/SLUG` and one for the custom domain.
-    html: [OnceLock<Option<Document>>; 2],
-    history: [OnceLock<Option<Document>>; 2],
-    /// By mount and number.
-    notices: Mutex<HashMap<(usize, u64), Arc<Document>>>,
-    summary: OnceLock<Option<Document>>,
-    feed: OnceLock<Option<Document>>,
-    /// One for each endpoint.
-    kuma: [OnceLock<Document>; 2],
+    documents: Mutex<HashMap<DocumentKey, Arc<Document>>>,
+}
+
+/// Identifies a cached document of a page.
+#[derive(Clone, Copy, Eq, Hash, PartialEq)]
+pub(super) enum DocumentKey {
+    Page(Mount),
+    History(Mount),
+    /// The notice that has this number, or a post with it.
+    Notice(Mount, u64),
+    Summary,
+    Feed,
+    Kuma(Endpoint),
 }
 
 impl Cache {
     pub(super) fn new() -> Self {
         Self {
             rendered: Mutex::default(),
+            workers: Workers::new(),
             boot: random::number(),
             marks: AtomicU64::new(0),
         }
@@ -76,33 +82,76 @@ impl Cache {
 
 impl PublicPages {
     /// The page's snapshot, rebuilt if it is stale.
-    pub(super) fn current(&self, public: &Arc<PublicPage>) -> Arc<Rendered> {
+    pub(super) async fn current(&self, public: &Arc<PublicPage>) -> Arc<Rendered> {
+        self.read(public, Some, |_, rendered| rendered).await
+    }
+
+    /// A document of the page's current snapshot, or `None` if there is no such document.
+    pub(super) async fn document(
+        &self,
+        public: &Arc<PublicPage>,
+        key: DocumentKey,
+    ) -> Option<Arc<Document>> {
+        let cached = move |rendered: Arc<Rendered>| rendered.cached(key).map(Some);
+        let render =
+            move |pages: &Self, rendered: Arc<Rendered>| rendered.render(key, &pages.0.public_url);
+        self.read(public, cached, render).await
+    }
+
+    /// Returns the result of `cached` for a current snapshot. Without a snapshot or a result, runs
+    /// `render` on a blocking thread.
+    async fn read<T: Send + 'static>(
+        &self,
+        public: &Arc<PublicPage>,
+        cached: impl Fn(Arc<Rendered>) -> Option<T>,
+        render: impl FnOnce(&Self, Arc<Rendered>) -> T + Send + 'static,
+    ) -> T {
+        // Read before the wait. During an outage, each waiting visitor would otherwise rebuild the page.
+        let change = *self.0.access.changes(public).borrow();
+        let cached = move || cached(self.validated_since(public, change)?);
+        let (pages, own) = (self.clone(), Arc::clone(public));
+        let work = move || {
+            let current = pages.validated_since(&own, change);
+            render(&pages, current.unwrap_or_else(|| pages.refresh(&own)))
+        };
+        let workers = &self.0.cache.workers;
+        workers.cached_or_run(public.page.id, cached, work).await
+    }
+
+    /// The unexpired snapshot of exactly this version of the page. That of a newer version may need
+    /// a password, and that of an older one may show a removed entry.
+    fn last(&self, public: &Arc<PublicPage>) -> Option<Arc<Rendered>> {
+        let last = lock(&self.0.cache.rendered).get(&public.page.id).cloned()?;
+        let now = self.0.access.clock().now();
+        let is_valid = Arc::ptr_eq(&last.one, public) && last.expires_at.is_none_or(|at| now < at);
+        is_valid.then_some(last)
+    }
+
+    fn is_fresh(&self, last: &Rendered) -> bool {
+        let access = &self.0.access;
+        access.clock().monotonic().saturating_sub(last.at) < MAX_AGE
+            && last.maintenance_version == access.maintenance_version(&last.one)
+    }
+
+    /// The snapshot, if it is fresh and reflects this value of the engine's change counter.
+    fn validated_since(&self, public: &Arc<PublicPage>, change: u64) -> Option<Arc<Rendered>> {
+        self.last(public)
+            .filter(|last| self.is_fresh(last) && last.seen.load(Ordering::Relaxed) >= change)
+    }
+
+    /// Revalidates or rebuilds the snapshot. It blocks, and requires the page's lock.
+    fn refresh(&self, public: &Arc<PublicPage>) -> Arc<Rendered> {
         let inner = &self.0;
         let change = *inner.access.changes(public).borrow();
         let now = inner.access.clock().monotonic();
         let wall_time = inner.access.clock().now();
         let maintenance_version = inner.access.maintenance_version(public);
-        let id = public.page.id;
-        let mut all = inner
-            .cache
-            .rendered
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        let last = all.get(&id).filter(|last| Arc::ptr_eq(&last.one, public));
-        let last = last.filter(|last| last.expires_at.is_none_or(|at| wall_time < at));
-        let is_fresh = |last: &&Arc<Rendered>| {
-            now.saturating_sub(last.at) < MAX_AGE && last.maintenance_version == maintenance_version
-        };
-        if let Some(last) = last.filter(is_fresh)
-            && last.seen.load(Ordering::Relaxed) == change
-        {
-            return Arc::clone(last);
-        }
+        let last = self.last(public);
         // The windows are read first, so that the expiry is never later than a change of a status.
         let windows = inner.access.windows(public);
         let statuses = inner.access.entry_statuses(public);
         let last = last.filter(|last| last.statuses == statuses && last.view.windows == windows);
-        if let Some(last) = last.filter(is_fresh) {
+        if let Some(last) = last.as_ref().filter(|last| self.is_fresh(last)) {
             last.seen.store(change, Ordering::Relaxed);
             return Arc::clone(last);
         }
@@ -126,73 +175,58 @@ impl PublicPages {
             mark,
             at: now,
             seen: AtomicU64::new(change),
-            html: [OnceLock::new(), OnceLock::new()],
-            history: [OnceLock::new(), OnceLock::new()],
-            notices: Mutex::default(),
-            summary: OnceLock::new(),
-            feed: OnceLock::new(),
-            kuma: [OnceLock::new(), OnceLock::new()],
+            documents: Mutex::default(),
         });
-        all.retain(|id, _| inner.access.exists(*id));
-        all.insert(id, Arc::clone(&rendered));
+        // `exists` can wait for a directory, so it runs without the lock that all pages share.
+        let all = &inner.cache.rendered;
+        let ids = Vec::from_iter(lock(all).keys().copied());
+        for id in ids.into_iter().filter(|id| !inner.access.exists(*id)) {
+            lock(all).remove(&id);
+        }
+        lock(all).insert(public.page.id, Arc::clone(&rendered));
         rendered
     }
 }
 
 impl Rendered {
-    pub(super) fn html(&self, place: Mount) -> Option<&Document> {
-        let render = || page::page(&self.one, &self.view, place, &self.mark, Content::Status);
-        self.html[place as usize].get_or_init(render).as_ref()
+    fn cached(&self, key: DocumentKey) -> Option<Arc<Document>> {
+        lock(&self.documents).get(&key).cloned()
     }
 
-    pub(super) fn history(&self, place: Mount) -> Option<&Document> {
-        let render = || page::page(&self.one, &self.view, place, &self.mark, Content::History);
-        self.history[place as usize].get_or_init(render).as_ref()
-    }
-
-    /// The page of the notice that has this number, or a post with it.
-    pub(super) fn notice(&self, place: Mount, number: u64) -> Option<Arc<Document>> {
-        let key = (place as usize, number);
-        let mut all = self.notices.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(document) = all.get(&key) {
-            return Some(Arc::clone(document));
+    /// Renders a document, unless it is cached. It blocks, and requires the page's lock.
+    fn render(&self, key: DocumentKey, public_url: &str) -> Option<Arc<Document>> {
+        if let Some(document) = self.cached(key) {
+            return Some(document);
         }
-        let notice = self.view.details.notice(&self.one.posts, number)?;
-        if all.len() >= NOTICES_MAX {
-            all.clear();
-        }
-        let document = match all.entry((place as usize, notice.number)) {
-            Entry::Occupied(rendered) => Arc::clone(rendered.get()),
-            Entry::Vacant(free) => {
-                let html = page::page(
-                    &self.one,
-                    &self.view,
-                    place,
-                    &self.mark,
-                    Content::Notice(&notice),
-                )?;
-                Arc::clone(free.insert(Arc::new(html)))
+        let (one, view, mark) = (&self.one, &self.view, &self.mark);
+        let document: Arc<Document> = match key {
+            DocumentKey::Page(mount) => page::page(one, view, mount, mark, Content::Status)?.into(),
+            DocumentKey::History(mount) => {
+                page::page(one, view, mount, mark, Content::History)?.into()
             }
+            DocumentKey::Notice(mount, number) => {
+                let notice = view.details.notice(&one.posts, number)?;
+                // The posts of a notice share its document.
+                let shared = DocumentKey::Notice(mount, notice.number);
+                let html = || page::page(one, view, mount, mark, Content::Notice(&notice));
+                let document = self.cached(shared).or_else(|| html().map(Arc::new))?;
+                self.store(shared, document)
+            }
+            DocumentKey::Summary => feed::summary(one, view)?.into(),
+            DocumentKey::Feed => feed::feed(one, view, &one.page.url(public_url))?.into(),
+            DocumentKey::Kuma(Endpoint::Page) => kuma::page(one, view).into(),
+            DocumentKey::Kuma(Endpoint::Heartbeats) => kuma::heartbeats(view).into(),
         };
+        Some(self.store(key, document))
+    }
+
+    fn store(&self, key: DocumentKey, document: Arc<Document>) -> Arc<Document> {
+        let mut all = lock(&self.documents);
+        if all.len() >= DOCUMENTS_MAX {
+            all.retain(|key, _| !matches!(key, DocumentKey::Notice(..)));
+        }
         all.insert(key, Arc::clone(&document));
-        Some(document)
-    }
-
-    pub(super) fn summary(&self) -> Option<&Document> {
-        let render = || feed::summary(&self.one, &self.view);
-        self.summary.get_or_init(render).as_ref()
-    }
-
-    pub(super) fn feed(&self, public_url: &str) -> Option<&Document> {
-        let render = || feed::feed(&self.one, &self.view, &self.one.page.url(public_url));
-        self.feed.get_or_init(render).as_ref()
-    }
-
-    pub(super) fn kuma(&self, endpoint: Endpoint) -> &Document {
-        self.kuma[endpoint as usize].get_or_init(|| match endpoint {
-            Endpoint::Page => kuma::page(&self.one, &self.view),
-            Endpoint::Heartbeats => kuma::heartbeats(&self.view),
-        })
+        document
     }
 
     /// The badge of the first entry with this percent-encoded name, in `group` if one is specified. It
@@ -212,4 +246,8 @@ impl Rendered {
         let uptime = days.map(|days| entry.uptime.daily.uptime(days));
         badge::badge(entry, Texts::of(self.one.page.language), uptime)
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

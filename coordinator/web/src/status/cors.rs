@@ -29,16 +29,12 @@ pub(super) fn is_machine_readable(path: &str) -> bool {
 }
 
 /// Answers a preflight request, or adds the CORS headers to the response.
-pub(super) fn apply(
-    method: &Method,
-    is_for_machines: bool,
-    respond: impl FnOnce() -> Response,
-) -> Response {
+pub(super) fn apply(method: &Method, is_for_machines: bool, response: Response) -> Response {
     if !is_for_machines {
-        return respond();
+        return response;
     }
     match *method {
         Method::OPTIONS => (StatusCode::NO_CONTENT, HEADERS, PREFLIGHT_HEADERS, ()).into_response(),
-        _ => (HEADERS, respond()).into_response(),
+        _ => (HEADERS, response).into_response(),
     }
 }

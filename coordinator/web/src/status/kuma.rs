@@ -21,7 +21,7 @@ use super::visit::{Mount, Visit};
 /// High enough that a script with an old Uptime Kuma ID finds nothing, instead of another service.
 const FIRST_ID: u32 = 1_000_001;
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Eq, Hash, PartialEq)]
 pub(super) enum Endpoint {
     Page,
     Heartbeats,
@@ -41,9 +41,7 @@ pub(super) fn parse(path: &str) -> Option<(Endpoint, String)> {
 
 pub(super) fn not_found(method: &Method) -> Response {
     let body = Json(json!({"status": "fail", "msg": "Status Page Not Found"}));
-    cors::apply(method, true, || {
-        (StatusCode::NOT_FOUND, body).into_response()
-    })
+    cors::apply(method, true, (StatusCode::NOT_FOUND, body).into_response())
 }
 
 /// The redirect is temporary, because the domain may later serve the dashboard.

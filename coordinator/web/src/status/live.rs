@@ -63,8 +63,11 @@ async fn next(mut reader: Reader) -> Option<(Result<Event, Infallible>, Reader)>
                 return None;
             }
             // Deletion is a change too. The refresh then receives a 404.
-            let (mark, expires_at) = match public.map(|public| reader.pages.current(&public)) {
-                Some(rendered) => (rendered.mark.clone(), rendered.expires_at),
+            let (mark, expires_at) = match public {
+                Some(public) => {
+                    let rendered = reader.pages.current(&public).await;
+                    (rendered.mark.clone(), rendered.expires_at)
+                }
                 None => ("gone".to_owned(), None),
             };
             if mark != reader.known {

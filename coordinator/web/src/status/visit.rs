@@ -10,7 +10,7 @@ use super::kuma::Endpoint;
 use super::{notice, page};
 
 /// Where a page is served.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) enum Mount {
     /// At `/status/SLUG`.
     Path,

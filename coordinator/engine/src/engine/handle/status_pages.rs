@@ -14,6 +14,11 @@ use super::Handle;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::engine::directory::PublicPage;
 
+/// The number of members at which a read of uptime releases its locks, for which writers wait.
+const MEMBERS_PER_READ: usize = 20;
+/// A read-write lock only wakes a waiting writer. Without a pause, the next read would overtake it.
+const PAUSE_BETWEEN_READS: Duration = Duration::from_millis(1);
+
 impl Handle {
     /// The status that pages show for each monitor and heartbeat, or `None` for one that was deleted.
     /// A flapping monitor is degraded while it is up, and inactive entries differ from unknown ones.
@@ -49,7 +54,7 @@ impl Handle {
     }
 
     /// The uptime of each of a page's components on each of the last `days` UTC days. `None` for a
-    /// component whose members were all removed.
+    /// component whose members were all removed. Call it on a blocking thread.
     #[must_use]
     pub fn component_uptime(&self, page: &StatusPage, days: u32) -> Vec<Option<ComponentUptime>> {
         self.combined_uptime(page.components().into_iter().map(|it| it.members), days)
@@ -69,10 +74,25 @@ impl Handle {
             .into_iter()
             .map(|members| members.into_iter().filter_map(member).collect())
             .collect();
-        // An outage is numbered and measured from its start, which can precede the first day.
-        self.read_uptime(Time::EPOCH, self.context.clock.now(), |log| {
-            all.iter().map(|it| log.of_component(it, days)).collect()
-        })
+        let now = self.context.clock.now();
+        let mut uptimes = Vec::with_capacity(all.len());
+        while uptimes.len() < all.len() {
+            if !uptimes.is_empty() {
+                std::thread::sleep(PAUSE_BETWEEN_READS);
+            }
+            // An outage is numbered and measured from its start, which can precede the first day.
+            self.read_uptime(Time::EPOCH, now, |log| {
+                let mut members = 0;
+                for component in &all[uptimes.len()..] {
+                    uptimes.push(log.of_component(component, days));
+                    members += component.len();
+                    if members >= MEMBERS_PER_READ {
+                        break;
+                    }
+                }
+            });
+        }
+        uptimes
     }
 
     /// A status page by ID or slug.
