@@ -62,8 +62,8 @@ use super::tables::{Put, Table, Tables};
 use super::undo::{ChangeQuery, ChangeRecord, ChangeRetention};
 use super::{
     AssignmentSpan, AuditEntry, Chunk, CommitNo, DeliveryPlace, DeliveryRecord, EventRecord,
-    Health, HistoryNo, HistoryRecord, HistoryStore, PendingId, RegionResult, ResultQuery,
-    StoreError, StoredPing,
+    Health, HistoryNo, HistoryRecord, HistoryStore, IncidentQuery, PendingId, RegionResult,
+    ResultQuery, StoreError, StoredPing,
 };
 
 /// The metadata key for the number of the last sealed group.
@@ -327,24 +327,8 @@ impl HistoryStore for DiskHistory {
             .await
     }
 
-    async fn incidents(
-        &self,
-        monitor: Option<MonitorId>,
-        before: Time,
-        limit: usize,
-    ) -> Result<Vec<Incident>, StoreError> {
-        self.incidents_in(ProjectId::DEFAULT, monitor, before, limit)
-            .await
-    }
-
-    async fn incidents_in(
-        &self,
-        project: ProjectId,
-        monitor: Option<MonitorId>,
-        before: Time,
-        limit: usize,
-    ) -> Result<Vec<Incident>, StoreError> {
-        self.query(move |tables| read::incidents(tables, project, monitor, before, limit))
+    async fn incidents(&self, query: IncidentQuery) -> Result<Vec<Incident>, StoreError> {
+        self.query(move |tables| read::incidents(tables, &query))
             .await
     }
 

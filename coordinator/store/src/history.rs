@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use vigilmon_common::heartbeat::{PINGS_KEPT, Ping};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
-use vigilmon_common::incident::Incident;
+use vigilmon_common::incident::{Incident, SearchPeriod};
 use vigilmon_common::name::Region;
 use vigilmon_common::response_times::{HOUR, Timing};
 use vigilmon_common::result::{CheckResult, Run};
@@ -119,6 +119,36 @@ pub struct StoredPing {
 /// The index of a ping in its heartbeat's ring buffer.
 pub(super) fn ring_index(ping: &Ping) -> u8 {
     u8::try_from(ping.n % PINGS_KEPT as u64).expect("the ring buffer has at most 256 slots")
+}
+
+/// A query for a project's archived incidents.
+#[derive(Clone, Copy, Debug)]
+pub struct IncidentQuery {
+    pub project: ProjectId,
+    /// `None` matches all monitors, and system incidents.
+    pub monitor: Option<MonitorId>,
+    /// When the coordinator opened them. Only this range of keys is scanned.
+    pub decided: Span,
+    /// Incidents outside this period do not count toward the limit.
+    pub period: SearchPeriod,
+    pub limit: usize,
+}
+
+impl IncidentQuery {
+    /// All archived incidents of a project.
+    #[must_use]
+    pub fn all(project: ProjectId) -> Self {
+        Self {
+            project,
+            monitor: None,
+            decided: Span {
+                from: Time::EPOCH,
+                to: Time::FAR_FUTURE,
+            },
+            period: SearchPeriod::default(),
+            limit: usize::MAX,
+        }
+    }
 }
 
 /// A query for a monitor's results.

@@ -78,8 +78,8 @@ pub use error::{Health, StoreError};
 pub use history::RAW_RETENTION;
 pub use history::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, DeliveryResult, EventRecord,
-    HistoryNo, HistoryRecord, KeptMessage, PendingId, PendingRecord, RefusalRecord, RegionResult,
-    ResultQuery, SEAL_AGE, SUMMARY_AGE, StoredPing,
+    HistoryNo, HistoryRecord, IncidentQuery, KeptMessage, PendingId, PendingRecord, RefusalRecord,
+    RegionResult, ResultQuery, SEAL_AGE, SUMMARY_AGE, StoredPing,
 };
 pub use loaded::Loaded;
 pub use open::{OpenError, Opened, open, open_allowing_missing_history, open_compact, recover};
@@ -189,28 +189,8 @@ pub trait HistoryStore: Send + Sync {
         Ok(found.into_iter().map(|one| one.recorded(false)).collect())
     }
 
-    /// A project's archived incidents decided before `before`, newest first, optionally for one
-    /// monitor. Unless overridden, only `default` has any.
-    async fn incidents_in(
-        &self,
-        project: ProjectId,
-        monitor: Option<MonitorId>,
-        before: Time,
-        limit: usize,
-    ) -> Result<Vec<Incident>, StoreError> {
-        match project.is_default() {
-            true => self.incidents(monitor, before, limit).await,
-            false => Ok(Vec::new()),
-        }
-    }
-
-    /// [`Self::incidents_in`] the `default` project.
-    async fn incidents(
-        &self,
-        monitor: Option<MonitorId>,
-        before: Time,
-        limit: usize,
-    ) -> Result<Vec<Incident>, StoreError>;
+    /// The archived incidents that match a query, newest first.
+    async fn incidents(&self, query: IncidentQuery) -> Result<Vec<Incident>, StoreError>;
 
     /// A project's audit entries before a position, newest first.
     /// Unless overridden, only `default` has any.

@@ -12,7 +12,7 @@ use super::key;
 use super::read::unreadable;
 use crate::record::{self, Stored};
 use crate::tables::Table;
-use crate::{StoreError, Stores};
+use crate::{IncidentQuery, StoreError, Stores};
 
 impl Stores {
     /// Up to `limit` of a project's archived incidents that opened in `period` and have one of these
@@ -25,10 +25,11 @@ impl Stores {
         limit: usize,
     ) -> Result<Vec<Incident>, StoreError> {
         let Some(history) = self.history.persistent() else {
-            let all = self
-                .history
-                .incidents_in(project, None, period.to, usize::MAX);
-            let matches = |it: &Incident| it.decided_at >= period.from && ids.contains(&it.id);
+            let all = self.history.incidents(IncidentQuery {
+                decided: period,
+                ..IncidentQuery::all(project)
+            });
+            let matches = |it: &Incident| ids.contains(&it.id);
             return Ok(all.await?.into_iter().filter(matches).take(limit).collect());
         };
         let [from, to] = [period.from, period.to].map(|at| key::incidents(project, at));

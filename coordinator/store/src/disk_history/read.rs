@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::{Break, Continue};
 
 use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
-use vigilmon_common::incident::Incident;
+use vigilmon_common::incident::{Incident, SearchPeriod};
 use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Span;
@@ -15,8 +15,8 @@ use crate::history::deduplicate;
 use crate::record::{Invalid, Stored, results};
 use crate::tables::{Table, Tables};
 use crate::{
-    AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, HistoryNo, PendingId,
-    RegionResult, ResultQuery, record,
+    AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, HistoryNo, IncidentQuery,
+    PendingId, RegionResult, ResultQuery, record,
 };
 
 /// Converts a decoding error into a store error that includes the record type.
@@ -137,40 +137,68 @@ fn newest_first<T: Stored>(
     Ok(found)
 }
 
+/// The scan cannot stop at the start of the period, because an older incident can end within it.
 pub(super) fn incidents(
     tables: &dyn Tables,
-    project: ProjectId,
-    monitor: Option<MonitorId>,
-    before: Time,
-    limit: usize,
+    query: &IncidentQuery,
 ) -> Result<Vec<Incident>, Cause> {
-    let Some(monitor) = monitor else {
-        let range = (
-            &*key::project_start(project),
-            &*key::incidents(project, before),
-        );
-        return newest_first(tables, Table::Incidents, range, limit);
+    let (project, bounds) = (query.project, [query.decided.from, query.decided.to]);
+    let (table, [from, to]) = match query.monitor {
+        None => (
+            Table::Incidents,
+            bounds.map(|at| key::incidents(project, at)),
+        ),
+        Some(id) => (
+            Table::IncidentsOf,
+            bounds.map(|at| key::incidents_of(id, at)),
+        ),
     };
-    let first = key::incidents_of(monitor, Time::from_millis(i64::MIN));
-    let range = (&*first, &*key::incidents_of(monitor, before));
+    let decode = |value: &[u8]| decode_in(query.period, value).map_err(unreadable(Incident::NAME));
     let mut found = Vec::new();
-    tables.scan(Table::IncidentsOf, range, true, |key, prefix| {
+    tables.scan(table, (&from, &to), true, |key, value| {
+        if found.len() == query.limit {
+            return Ok(Break(()));
+        }
+        if query.monitor.is_none() {
+            found.extend(decode(value)?);
+            return Ok(Continue(()));
+        }
         // The value is the prefix of the monitor's project.
-        if found.len() == limit || prefix != key::project(project) {
+        if value != key::project(project) {
             return Ok(Break(()));
         }
         // The incident's key follows the shard and the monitor ID.
         let incident_key = key
             .get(17..)
             .ok_or_else(|| Cause::new("an incident has no key"))?;
-        let value = tables.get(Table::Incidents, &[prefix, incident_key].concat())?;
         // Retention can delete it during this scan, and a recovered copy can lack it.
-        if let Some(value) = value {
-            found.push(record::decode(&value).map_err(unreadable(Incident::NAME))?);
+        if let Some(value) = tables.get(Table::Incidents, &[value, incident_key].concat())? {
+            found.extend(decode(&value)?);
         }
         Ok(Continue(()))
     })?;
     Ok(found)
+}
+
+/// Two fields of the stored `Incident` message, which decode several times as fast as all of it.
+#[derive(prost::Message)]
+struct IncidentTimes {
+    #[prost(sint64, tag = "9")]
+    started_ms: i64,
+    #[prost(sint64, optional, tag = "11")]
+    ended_ms: Option<i64>,
+}
+
+/// Decodes an incident if it overlaps the period.
+fn decode_in(period: SearchPeriod, value: &[u8]) -> Result<Option<Incident>, Invalid> {
+    if period != SearchPeriod::default() {
+        let times: IncidentTimes = record::unframe(value)?;
+        let end = times.ended_ms.map(Time::from_millis);
+        if !period.overlaps(Time::from_millis(times.started_ms), end) {
+            return Ok(None);
+        }
+    }
+    record::decode(value).map(Some)
 }
 
 pub(super) fn audit(

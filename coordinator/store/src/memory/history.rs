@@ -22,8 +22,8 @@ use crate::history::{
 use crate::undo::{ChangeId, ChangeQuery, ChangeRecord, ChangeRetention};
 use crate::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, EventRecord, Health,
-    HistoryNo, HistoryRecord, HistoryStore, PendingId, RegionResult, ResultQuery, StoreError,
-    StoredPing,
+    HistoryNo, HistoryRecord, HistoryStore, IncidentQuery, PendingId, RegionResult, ResultQuery,
+    StoreError, StoredPing,
 };
 
 /// A history store for tests and the simulator.
@@ -168,33 +168,21 @@ impl HistoryStore for MemoryHistory {
         Ok(found)
     }
 
-    async fn incidents(
-        &self,
-        monitor: Option<MonitorId>,
-        before: Time,
-        limit: usize,
-    ) -> Result<Vec<Incident>, StoreError> {
-        self.incidents_in(ProjectId::DEFAULT, monitor, before, limit)
-            .await
-    }
-
-    async fn incidents_in(
-        &self,
-        project: ProjectId,
-        monitor: Option<MonitorId>,
-        before: Time,
-        limit: usize,
-    ) -> Result<Vec<Incident>, StoreError> {
+    async fn incidents(&self, query: IncidentQuery) -> Result<Vec<Incident>, StoreError> {
         self.health.check()?;
-        let is_match = |i: &&Incident| match (&i.subject, monitor) {
+        let is_match = |i: &&Incident| match (&i.subject, query.monitor) {
             (_, None) => true,
             (Subject::Monitor(facts), Some(id)) => facts.id == id,
             (Subject::System(_), Some(_)) => false,
         };
         let inner = self.inner();
-        let earlier = inner.incidents.values().rev();
-        let earlier = earlier.filter(|i| i.decided_at < before && i.project() == project);
-        Ok(earlier.filter(is_match).take(limit).cloned().collect())
+        let newest_first = inner.incidents.values().rev();
+        let found = newest_first.filter(is_match).filter(|i| {
+            i.project() == query.project
+                && (query.decided.from..query.decided.to).contains(&i.decided_at)
+                && query.period.overlaps(i.started_at, i.ended_at)
+        });
+        Ok(found.take(query.limit).cloned().collect())
     }
 
     async fn audit(

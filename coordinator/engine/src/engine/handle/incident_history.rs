@@ -6,11 +6,11 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
-use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus};
+use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus, SearchPeriod};
 use vigilmon_common::storage::retention::INCIDENTS_RECENT;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Span;
-use vigilmon_store::StoreError;
+use vigilmon_store::{IncidentQuery, StoreError};
 
 use super::Handle;
 use crate::engine::command::{CommandError, Object, not_found};
@@ -119,7 +119,8 @@ impl Handle {
         }
         if !ids.is_empty() {
             let is_missing = |one: &Incident| ids.contains(&one.id);
-            let older = self.find_older(Some(monitor), ALL_TIME, is_missing, ids.len());
+            let period = SearchPeriod::default();
+            let older = self.find_older(Some(monitor), ALL_TIME, period, is_missing, ids.len());
             found.extend(older.await?.into_iter().map(Arc::new));
         }
         Ok(found)
@@ -136,12 +137,13 @@ impl Handle {
         found.await.map_err(unavailable)
     }
 
-    /// Up to `limit` matching incidents from the history that opened no later than `newest`, newest
-    /// first. The search ends once it has passed `oldest`.
+    /// Up to `limit` matching incidents from the history that overlap `period`, and opened from
+    /// `oldest` to `newest` inclusive. Newest first.
     async fn find_older(
         &self,
         monitor: Option<MonitorId>,
         (oldest, mut newest): (Time, Time),
+        period: SearchPeriod,
         matches: impl Fn(&Incident) -> bool,
         limit: usize,
     ) -> Result<Vec<Incident>, CommandError> {
@@ -151,7 +153,16 @@ impl Handle {
         let mut size = limit.saturating_add(limit / 4).clamp(BATCH_MIN, BATCH_MAX);
         loop {
             let before = Time::from_millis(newest.as_millis().saturating_add(1));
-            let batch = history.incidents_in(self.project.id, monitor, before, size);
+            let batch = history.incidents(IncidentQuery {
+                project: self.project.id,
+                monitor,
+                decided: Span {
+                    from: oldest,
+                    to: before,
+                },
+                period,
+                limit: size,
+            });
             let mut batch = batch.await.map_err(unavailable)?;
             // A full batch can end among incidents of the same millisecond. The next batch starts
             // with those, and grows until it contains them all.
@@ -163,7 +174,7 @@ impl Handle {
             };
             found.extend(batch.into_iter().filter(&matches));
             match resume_at {
-                Some(time) if found.len() < limit && time >= oldest => newest = time,
+                Some(time) if found.len() < limit => newest = time,
                 _ => break,
             }
         }
@@ -209,7 +220,8 @@ impl Handle {
             let last = found.last().filter(|_| found.len() == limit);
             let oldest = last.map_or(Time::EPOCH, |last| last.decided_at);
             let newest = place.map_or(Time::FAR_FUTURE, |place| place.decided);
-            let older = self.find_older(filter.monitor, (oldest, newest), matches, limit);
+            let period = filter.period();
+            let older = self.find_older(filter.monitor, (oldest, newest), period, matches, limit);
             found.extend(older.await?.into_iter().map(Arc::new));
         }
         found.sort_by_key(|one| Reverse(IncidentPlace::of(one)));

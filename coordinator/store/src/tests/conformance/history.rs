@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use vigilmon_common::id::ProjectId;
-use vigilmon_common::incident::Subject;
+use vigilmon_common::incident::{SearchPeriod, Subject};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Span;
 
@@ -12,8 +12,8 @@ use super::super::fixture::Fixture;
 use super::super::samples::{self, DAY_START};
 use super::on_every_engine;
 use crate::{
-    AuditEntry, Change, DeliveryPlace, EventRecord, HistoryNo, HistoryRecord, PendingId,
-    RegionResult, ResultQuery, SEAL_AGE, StoreError,
+    AuditEntry, Change, DeliveryPlace, EventRecord, HistoryNo, HistoryRecord, IncidentQuery,
+    PendingId, RegionResult, ResultQuery, SEAL_AGE, StoreError,
 };
 
 const DAY: Duration = Duration::from_hours(24);
@@ -34,7 +34,7 @@ on_every_engine! {
     records_reach_the_history_once
     settling_ends_while_records_keep_arriving
     the_records_of_a_large_commit_keep_their_order_across_restarts
-    incidents_can_be_filtered_by_monitor
+    incidents_can_be_filtered_by_monitor_and_time
     each_project_reads_only_its_own_records
     a_closed_store_says_so
 }
@@ -496,8 +496,16 @@ async fn records_reach_the_history_once(fixture: &mut Fixture) {
     assert!(between.is_empty());
 }
 
-async fn incidents_can_be_filtered_by_monitor(fixture: &mut Fixture) {
-    let records = (1..=3).map(|n| HistoryRecord::Incident(Box::new(samples::incident(n, 10))));
+async fn incidents_can_be_filtered_by_monitor_and_time(fixture: &mut Fixture) {
+    // The oldest incident ends last.
+    let incident = |n: u64| {
+        let mut incident = samples::incident(n, 10);
+        incident.started_at = at(n * 10);
+        incident.decided_at = at(n * 10 + 1);
+        incident.ended_at = Some(at(if n == 1 { 99 } else { n * 10 + 5 }));
+        incident
+    };
+    let records = (1..=4).map(|n| HistoryRecord::Incident(Box::new(incident(n))));
     fixture
         .stores
         .history
@@ -505,20 +513,32 @@ async fn incidents_can_be_filtered_by_monitor(fixture: &mut Fixture) {
         .await
         .unwrap();
     fixture.reopen().await;
-    let history = &fixture.stores.history;
-    let all = history.incidents(None, Time::FAR_FUTURE, 2).await.unwrap();
-    assert_eq!(all, [samples::incident(3, 10), samples::incident(2, 10)]);
-    let earlier = history
-        .incidents(None, samples::incident(2, 0).decided_at, 9)
-        .await
-        .unwrap();
-    assert_eq!(earlier, [samples::incident(1, 10)]);
-    let second = Some(samples::monitor_id(2));
-    let of_one = history
-        .incidents(second, Time::FAR_FUTURE, 9)
-        .await
-        .unwrap();
-    assert_eq!(of_one, [samples::incident(2, 10)]);
+    for (monitor, (from, to), since, until, limit, expected) in [
+        (None, (0, 99), None, None, 2, vec![4, 3]),
+        (None, (21, 41), None, None, 9, vec![3, 2]),
+        (None, (0, 99), Some(35), None, 2, vec![4, 1]),
+        (None, (0, 99), None, Some(30), 1, vec![2]),
+        (None, (0, 99), Some(24), Some(31), 9, vec![3, 2, 1]),
+        (Some(2), (21, 22), None, None, 9, vec![2]),
+        (Some(2), (22, 99), None, None, 9, vec![]),
+        (Some(2), (0, 99), Some(25), None, 9, vec![]),
+        (Some(1), (0, 99), Some(98), Some(99), 9, vec![1]),
+    ] {
+        let (since, until) = (since.map(at), until.map(at));
+        let query = IncidentQuery {
+            project: ProjectId::DEFAULT,
+            monitor: monitor.map(samples::monitor_id),
+            decided: Span {
+                from: at(from),
+                to: at(to),
+            },
+            period: SearchPeriod { since, until },
+            limit,
+        };
+        let found = fixture.stores.history.incidents(query).await.unwrap();
+        let expected = Vec::from_iter(expected.into_iter().map(incident));
+        assert_eq!(found, expected, "{query:?}");
+    }
 }
 
 async fn each_project_reads_only_its_own_records(fixture: &mut Fixture) {
@@ -567,9 +587,13 @@ async fn each_project_reads_only_its_own_records(fixture: &mut Fixture) {
         let own = project(n);
         let entries = history.audit_in(own, (end, PendingId::START), 9).await;
         assert_eq!(entries.unwrap(), [n + 6, n + 3, n].map(entry));
-        let incidents = history.incidents_in(own, None, end, 2).await;
-        assert_eq!(incidents.unwrap(), [n + 6, n + 3].map(incident));
-        let of_monitor = |n| history.incidents_in(own, Some(samples::monitor_id(n)), end, 9);
+        let all = IncidentQuery::all(own);
+        let incidents = history.incidents(all).await;
+        assert_eq!(incidents.unwrap(), [n + 6, n + 3, n].map(incident));
+        let of_monitor = |n| {
+            let monitor = Some(samples::monitor_id(n));
+            history.incidents(IncidentQuery { monitor, ..all })
+        };
         assert_eq!(of_monitor(n).await.unwrap(), [incident(n)]);
         assert!(of_monitor(n + 1).await.unwrap().is_empty());
         assert_eq!(
