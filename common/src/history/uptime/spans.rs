@@ -121,12 +121,17 @@ impl Extend<Span> for Spans {
 
 impl FromIterator<Span> for Spans {
     fn from_iter<I: IntoIterator<Item = Span>>(spans: I) -> Self {
-        // In order, each span is appended instead of inserted.
-        let mut sorted: Vec<Span> = spans.into_iter().collect();
-        sorted.sort();
-        let mut all = Self::default();
-        all.extend(sorted);
-        all
+        let mut all: Vec<Span> = spans.into_iter().filter(|it| it.from < it.to).collect();
+        // The stable sort merges sorted runs in linear time.
+        all.sort();
+        all.dedup_by(|later, earlier| {
+            let touches = later.from <= earlier.to;
+            if touches {
+                earlier.to = earlier.to.max(later.to);
+            }
+            touches
+        });
+        Self(all)
     }
 }
 
@@ -174,6 +179,8 @@ mod tests {
             for &(from, to) in &added {
                 spans.add(span(from, to));
             }
+            let collected: Spans = added.iter().map(|&(from, to)| span(from, to)).collect();
+            prop_assert_eq!(&collected, &spans);
             let holds = |at: &i64| added.iter().any(|(from, to)| (*from..*to).contains(at));
             let millis = |span: Duration| usize::try_from(span.as_millis()).unwrap();
             prop_assert_eq!(millis(spans.covered(span(from, to))), (from..to).filter(holds).count());

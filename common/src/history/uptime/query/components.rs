@@ -68,16 +68,19 @@ impl UptimeAt<'_> {
 }
 
 pub(super) fn combined(members: &[&MonitorView], ran: &Spans, now: Time) -> MonitorView {
-    let (mut evaluated, mut down, mut maintenance) = (Vec::new(), Vec::new(), Vec::new());
     let since = |from| Span { from, to: now };
+    let evaluated = union(members, &|it| {
+        it.unevaluated.gaps(since(it.created)).collect()
+    });
+    let maintenance = union(members, &|it| {
+        it.maintenance.within(since(it.created)).collect()
+    });
+    let mut down = Vec::new();
     for member in members {
         for span in member.unevaluated.gaps(since(member.created)) {
-            evaluated.push(span);
             down.extend(member.down.within(span));
         }
-        maintenance.extend(member.maintenance.within(since(member.created)));
     }
-    let evaluated = Spans::from_iter(evaluated);
     let observed: Spans = evaluated.iter().flat_map(|it| ran.within(it)).collect();
     let created = members.iter().map(|it| it.created).fold(now, Time::min);
     MonitorView {
@@ -90,6 +93,20 @@ pub(super) fn combined(members: &[&MonitorView], ran: &Spans, now: Time) -> Moni
             .collect(),
         down: down.into_iter().collect(),
         periods: by_outage(members),
+    }
+}
+
+/// Merges the members' spans by halves, so that those they share, such as the occurrences of a
+/// maintenance window, collapse early. Adding one member at a time would be quadratic.
+fn union(members: &[&MonitorView], spans_of: &dyn Fn(&MonitorView) -> Spans) -> Spans {
+    match members {
+        [] => Spans::default(),
+        [only] => spans_of(only),
+        _ => {
+            let (left, right) = members.split_at(members.len() / 2);
+            let (left, right) = (union(left, spans_of), union(right, spans_of));
+            left.into_iter().chain(right).collect()
+        }
     }
 }
 
