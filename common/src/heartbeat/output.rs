@@ -1,5 +1,6 @@
 //! Job output: the part of a ping's body that is stored, and the part that notifications quote.
 
+use super::ping::without_hidden;
 use super::{BODY_KEPT_MAX, MESSAGE_MAX, failure_message};
 
 /// How much of the beginning of an oversized body is stored, in bytes. The rest of the limit is used
@@ -50,7 +51,7 @@ fn next_character(bytes: &[u8], at: usize) -> usize {
         .count()
 }
 
-/// The last lines of a job's output as a failure message. `None` for empty or binary output.
+/// The last lines of a job's output as a failure message. `None` for blank output.
 #[must_use]
 pub fn output_excerpt(output: &[u8]) -> Option<Box<str>> {
     with_last_lines(output, |lines| {
@@ -93,9 +94,6 @@ fn with_last_lines(
     select: impl FnOnce(&mut dyn Iterator<Item = String>) -> Option<Box<str>>,
 ) -> Option<Box<str>> {
     let end = &output[output.len().saturating_sub(BODY_KEPT_MAX)..];
-    if end.contains(&0) {
-        return None;
-    }
     let text = String::from_utf8_lossy(end);
     // `curl -F` wraps the log in boundaries and part headers.
     let first = output
@@ -113,7 +111,9 @@ fn with_last_lines(
     let mut lines = text
         .rsplit(['\n', '\r'])
         .filter(|line| !is_framing(line))
-        .map(|line| without_ping_urls(&without_colors(line)));
+        // UTF-16 has NULs within its color codes. Any hidden character would prevent the redaction.
+        .map(|line| without_colors(&line.replace('\0', "")))
+        .map(|line| without_ping_urls(&without_hidden(&line)));
     select(&mut lines)
 }
 
@@ -195,6 +195,17 @@ mod tests {
         assert_eq!(line.chars().count(), MESSAGE_MAX);
         let form = "--b\r\nContent-Disposition: form-data; name=\"log\"\r\nContent-Type: text/plain\r\n\r\nno space\r\n--b--\r\n";
         assert_eq!(excerpt(form).unwrap(), "no space");
-        assert_eq!((excerpt(" \n"), excerpt("PK\0\0")), (None, None));
+        assert_eq!(excerpt(" \n\0"), None);
+    }
+
+    #[test]
+    fn hidden_characters_do_not_hide_a_ping_url_from_redaction() {
+        let line = "curl /ping/s3cret \u{1b}[31mfailed\r\n";
+        let utf16 = line.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for output in [utf16, line.replace("pi", "p\u{200b}i\u{7}").into_bytes()] {
+            for quote in [output_excerpt, last_output_line] {
+                assert_eq!(quote(&output).as_deref(), Some("curl /ping/… failed"));
+            }
+        }
     }
 }

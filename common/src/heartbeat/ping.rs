@@ -137,18 +137,23 @@ pub struct Ping {
 /// nothing remains.
 #[must_use]
 pub fn failure_message(text: &str) -> Option<Box<str>> {
-    let is_joiner = |c: char| matches!(c, '\u{200c}' | '\u{200d}');
-    let is_hidden = |c: char| {
-        let is_invisible = Lookalike::of(c).is_some_and(|it| it.meant.is_none());
-        !c.is_whitespace() && !is_joiner(c) && (c.is_control() || is_invisible)
-    };
-    let shown = text.replace(is_hidden, "");
+    let shown = without_hidden(text);
     let line = shown.split_whitespace().collect::<Vec<_>>().join(" ");
     let line = match line.char_indices().nth(MESSAGE_MAX) {
         Some(_) => line.chars().take(MESSAGE_MAX - 1).chain(['…']).collect(),
         None => line,
     };
     (!line.is_empty()).then(|| line.into())
+}
+
+/// Removes control and invisible characters, except whitespace and the joiners that scripts need.
+pub(super) fn without_hidden(text: &str) -> String {
+    let is_joiner = |c: char| matches!(c, '\u{200c}' | '\u{200d}');
+    let is_hidden = |c: char| {
+        let is_invisible = Lookalike::of(c).is_some_and(|it| it.meant.is_none());
+        !c.is_whitespace() && !is_joiner(c) && (c.is_control() || is_invisible)
+    };
+    text.replace(is_hidden, "")
 }
 
 #[must_use]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use bytes::Bytes;
 use vigilmon_api::api::Viewer;
@@ -18,8 +18,6 @@ use crate::pages::components::phases::{BarValue, Bars, share, utc};
 
 /// How many characters from the end of a body the page shows. A link leads to the whole body.
 const EXCERPT_CHARS: usize = 2000;
-/// How many bytes of a binary body are shown in hexadecimal.
-const HEX_BYTES: usize = 64;
 /// The relative bar height of a ping that ends no run.
 const DEFAULT_BAR_HEIGHT: f64 = 0.55;
 
@@ -39,7 +37,7 @@ pub(crate) struct PingRow {
     /// The body size. Empty if there was no body.
     pub(crate) size: String,
     pub(crate) body: Option<BodyExcerpt>,
-    /// The last line of a text body.
+    /// The last line of the body.
     pub(crate) last_line: Option<Box<str>>,
 }
 
@@ -66,9 +64,7 @@ impl PingRow {
             agent: ping.agent.to_string(),
             size: size(ping, body),
             body: body.map(|body| body_excerpt(body)),
-            last_line: body
-                .filter(|it| is_text(it))
-                .and_then(|it| last_output_line(it)),
+            last_line: body.and_then(|it| last_output_line(it)),
         }
     }
 }
@@ -99,43 +95,17 @@ fn size(ping: &Ping, body: Option<&Bytes>) -> String {
         (size, None) => format!("{}, no longer stored", bytes(size)),
         (size, Some(body)) => {
             let kept = u64::try_from(body.len()).unwrap_or(u64::MAX);
-            let kind = if is_text(body) { "" } else { "binary, " };
             match kept < size {
-                true => format!("{kind}{}, {kept} stored", bytes(size)),
-                false => format!("{kind}{}", bytes(size)),
+                true => format!("{}, {kept} stored", bytes(size)),
+                false => bytes(size),
             }
         }
     }
 }
 
-/// Decodes a body that may be truncated in the middle of a character. `None` if it is binary.
-fn text(body: &[u8]) -> Option<&str> {
-    let text = match std::str::from_utf8(body) {
-        Ok(text) => text,
-        Err(error) if error.error_len().is_none() => {
-            std::str::from_utf8(&body[..error.valid_up_to()]).ok()?
-        }
-        Err(_) => return None,
-    };
-    (!text.contains('\0')).then_some(text)
-}
-
-fn is_text(body: &[u8]) -> bool {
-    text(body).is_some()
-}
-
-/// The end of a text with its control characters made visible, or the first bytes in hexadecimal.
+/// The end of a body, with its control characters made visible.
 fn body_excerpt(body: &[u8]) -> BodyExcerpt {
-    let Some(text) = text(body) else {
-        let bytes = body
-            .iter()
-            .take(HEX_BYTES)
-            .map(|byte| format!("{byte:02x}"));
-        return BodyExcerpt {
-            text: bytes.collect::<Vec<_>>().join(" "),
-            more: body.len() > HEX_BYTES,
-        };
-    };
+    let text = String::from_utf8_lossy(body);
     let text = text.trim_end().replace("\r\n", "\n");
     let more = text.chars().count() > EXCERPT_CHARS;
     let skipped = text
@@ -200,7 +170,7 @@ pub(super) fn bar_chart(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bar
     Bars::from_values(all, label)
 }
 
-/// Serves the stored body unchanged: text inline, binary data as a download.
+/// Serves the stored body unchanged, as plain text.
 pub(crate) async fn body(
     State(pages): State<Pages>,
     ctx: Viewer,
@@ -212,16 +182,7 @@ pub(crate) async fn body(
         Err(_) => None,
     };
     Ok(match found {
-        Some(body) if is_text(&body) => {
-            ([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response()
-        }
-        Some(body) => {
-            let headers = [
-                (CONTENT_TYPE, "application/octet-stream"),
-                (CONTENT_DISPOSITION, "attachment; filename=\"ping.bin\""),
-            ];
-            (headers, body).into_response()
-        }
+        Some(body) => ([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response(),
         None => error_page(
             StatusCode::NOT_FOUND,
             "Not found",
@@ -248,14 +209,6 @@ mod tests {
         let long = body_excerpt(format!("{}!", "é".repeat(EXCERPT_CHARS)).as_bytes());
         assert!(long.text.starts_with("…é") && long.text.ends_with("é!"));
         assert!(long.more && long.text.chars().count() == EXCERPT_CHARS);
-        // The end was cut off within a character.
-        assert_eq!(body_excerpt(&"né".as_bytes()[..2]).text, "n");
-    }
-
-    #[test]
-    fn a_binary_body_is_shown_in_hexadecimal() {
-        let png = body_excerpt(&[0x89, 0x50, 0x4e, 0x47]);
-        assert_eq!(png.text, "89 50 4e 47");
-        assert!(body_excerpt(&[0; HEX_BYTES + 1]).more);
+        assert_eq!(body_excerpt(b"caf\xe9\0").text, "caf\u{fffd}␀");
     }
 }
