@@ -34,6 +34,7 @@ mod interface;
 mod marks;
 mod output;
 mod ping;
+mod ping_gaps;
 mod report;
 mod schedule;
 mod slug;
@@ -60,6 +61,7 @@ pub use interface::{
 pub use marks::{Mark, marks};
 pub use output::{last_output_line, output_excerpt, stored_output};
 pub use ping::{AGENT_MAX, MESSAGE_MAX, Method, Ping, Signal, failure_message, is_rid};
+pub use ping_gaps::{PingGap, ping_gaps};
 pub use report::{Report, Unclear};
 pub use schedule::{Cron, InvalidSchedule, Schedule, Spelling, TIME_ZONE_DEFAULT};
 pub use slug::{slug, slug_in_url, slug_taken};

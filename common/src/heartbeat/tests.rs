@@ -19,6 +19,7 @@ mod daylight;
 mod deadlines;
 mod downtime;
 mod flapping;
+mod gaps;
 mod group;
 mod lost_results;
 mod model_job;

@@ -351,3 +351,20 @@ fn a_heartbeats_page_shows_each_run_with_its_last_line() {
         "document.querySelectorAll('.pings > li').length === 22",
     );
 }
+
+#[test]
+fn open_and_closed_gaps_between_pings_fit_the_page() {
+    let up = Up::start(&Options::coordinator());
+    let url = up.cli().ok(&["heartbeat", "add", "job", "--every", "1s"]);
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    for gap in ["#g-1", "#g-2"] {
+        assert_eq!(get(&format!("{}/fail", url.trim())).unwrap().status, 200);
+        wait::until_true("the gap is listed", WAIT_TIMEOUT, || {
+            browser.open(&up.url("/heartbeats/job"));
+            browser.text(gap).contains("Since")
+        });
+    }
+    assert!(browser.text("#g-1").contains(" to "));
+    assert_responsive_and_accessible(&browser, "the heartbeat with gaps");
+}

@@ -2,6 +2,8 @@
 //!
 //! The ping URL is a secret and is never shown to viewers.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::extract::{Path, Query, State};
 use bytes::Bytes;
@@ -13,13 +15,14 @@ use vigilmon_common::annotations::Annotations;
 use vigilmon_common::duration;
 use vigilmon_common::heartbeat::{
     BODIES_KEPT, Heartbeat, HeartbeatStatus, OpenRun, PINGS_KEPT, Ping, RUNS_MAX, View, marks,
-    snippets,
+    ping_gaps, snippets,
 };
+use vigilmon_common::incident::Incident;
 use vigilmon_common::matcher::label_texts;
 use vigilmon_common::objective::Relabeling;
 use vigilmon_common::time::Time;
 
-use self::pings::PingRow;
+use self::pings::{GapRow, HistoryRow, PingRow};
 use super::heartbeats::StatusReason;
 use super::incidents::IncidentRow;
 use super::{Frame, PageResult, Pages, RenderMode};
@@ -110,7 +113,9 @@ struct HeartbeatPage {
     /// The number of pings ever received.
     total: u64,
     chart: Bars,
-    pings: Vec<PingRow>,
+    pings: Vec<HistoryRow>,
+    /// The number of pings that have a row.
+    listed_count: usize,
     /// The number of retained pings.
     stored_count: usize,
     incidents: Vec<IncidentRow>,
@@ -159,6 +164,8 @@ struct PageData {
     lists_all: bool,
     /// The bodies of the listed pings, in the same order.
     bodies: Vec<Option<Bytes>>,
+    /// As many as pings are listed, because each gap can have its own.
+    recent_incidents: Vec<Arc<Incident>>,
     incidents: Vec<IncidentRow>,
     uptime: Vec<Figure>,
 }
@@ -182,15 +189,14 @@ impl PageData {
                 false => None,
             });
         }
-        let incidents = ctx
-            .incidents_behind(Some(id), None, false, INCIDENTS_SHOWN)
-            .await?;
+        let recent_incidents = ctx.incidents_behind(Some(id), None, false, listed).await?;
         // This takes the directory's lock too.
         let uptimes = ctx.uptime_lately(&[id]);
         let uptime = uptime::figures(uptimes.get(&id), heartbeat.created_at, ctx.now());
         let directory = ctx.resources();
-        let incidents = incidents
+        let incidents = recent_incidents
             .iter()
+            .take(INCIDENTS_SHOWN)
             .map(|one| IncidentRow::of(one, &directory))
             .collect();
         Ok(Self {
@@ -198,6 +204,7 @@ impl PageData {
             pings,
             lists_all: listed == PINGS_KEPT,
             bodies,
+            recent_incidents,
             incidents,
             uptime,
         })
@@ -218,11 +225,23 @@ fn build_page(
     let is_running =
         view.status == HeartbeatStatus::Up && !view.runs.is_empty() && view.unobserved.is_none();
     let marks = marks(&data.pings, &view.given_up);
-    let rows = data.pings.iter().zip(&marks).zip(&data.bodies);
-    let rows = rows.filter(|((ping, _), _)| {
-        data.lists_all || !pings::is_redundant_start(ping, &data.pings, &marks)
+    let gaps = ping_gaps(
+        heartbeat,
+        &data.pings,
+        &marks,
+        &view.runs,
+        &data.recent_incidents,
+        now,
+    );
+    let rows = data.pings.iter().zip(&marks).zip(&gaps).zip(&data.bodies);
+    let rows = rows.map(|(((ping, mark), gap), body)| {
+        let is_listed = data.lists_all || !pings::is_redundant_start(ping, &data.pings, &marks);
+        HistoryRow {
+            gap: gap.map(|gap| GapRow::of(ping, gap)),
+            ping: is_listed.then(|| PingRow::of(ping, mark, body.as_ref())),
+        }
     });
-    let rows = rows.map(|((ping, mark), body)| PingRow::of(ping, mark, body.as_ref()));
+    let rows: Vec<HistoryRow> = rows.collect();
     HeartbeatPage {
         frame,
         silences: Silences::default(),
@@ -266,9 +285,10 @@ fn build_page(
         secret,
         former_until: former_until.map(HtmlTime::at),
         total: view.pings,
-        chart: pings::bar_chart(&data.pings, &marks, &view.runs),
+        chart: pings::bar_chart(&data.pings, &marks, &gaps, &view.runs),
         stored_count: data.pings.len(),
-        pings: rows.collect(),
+        listed_count: rows.iter().filter(|row| row.ping.is_some()).count(),
+        pings: rows,
         incidents: data.incidents,
     }
 }

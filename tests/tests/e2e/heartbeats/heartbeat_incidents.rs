@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::{
@@ -221,4 +223,34 @@ fn heartbeats_and_monitors_share_routes_and_one_namespace() {
     target.behave(Behaviour::healthy());
     fixture.wait_for_mail("UP: reports heartbeat", "reports");
     fixture.wait_for("incident.resolved", "site");
+}
+
+#[test]
+fn the_page_shows_a_gap_while_pings_are_missing_and_afterward() {
+    let up = Up::start(&Options::coordinator());
+    let added = up.cli().json(&["heartbeat", "add", "job", "--every", "1s"]);
+    let (url, visitor) = (added["ping_url"].as_str().unwrap(), Visitor::operator(&up));
+    let page = || visitor.get("/heartbeats/job");
+    let gap = || {
+        Some(
+            page()
+                .body
+                .split_once("<li id=\"g-1\"")?
+                .1
+                .split_once("</li>")?
+                .0
+                .to_owned(),
+        )
+    };
+    ping(&format!("{url}/fail"));
+    let open = wait::until("the gap is listed", WAIT_TIMEOUT, gap);
+    assert!(
+        open.contains("no ping") && open.contains("Since <time"),
+        "{open}"
+    );
+    ping(url);
+    assert!(gap().unwrap().contains("</time> to <time"));
+    page()
+        .shows("<rect class=\"down gap\"")
+        .shows("UTC: no ping for ");
 }

@@ -8,12 +8,12 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use bytes::Bytes;
 use vigilmon_api::api::Viewer;
-use vigilmon_common::heartbeat::{Mark, OpenRun, Ping, Signal, last_output_line};
+use vigilmon_common::heartbeat::{Mark, OpenRun, Ping, PingGap, Signal, last_output_line};
 use vigilmon_common::plural::counted;
 
 use super::super::heartbeats::path;
 use super::super::{PageResult, Pages, error_page};
-use crate::pages::components::format::{HtmlTime, format_run_time};
+use crate::pages::components::format::{HtmlTime, format_duration, format_run_time};
 use crate::pages::components::phases::{BarValue, Bars, share, utc};
 
 /// How many characters from the end of a body the page shows. A link leads to the whole body.
@@ -39,6 +39,34 @@ pub(crate) struct PingRow {
     pub(crate) body: Option<BodyExcerpt>,
     /// The last line of the body.
     pub(crate) last_line: Option<Box<str>>,
+}
+
+/// A ping, unless it is redundant, and the gap that followed it.
+pub(super) struct HistoryRow {
+    pub(super) gap: Option<GapRow>,
+    pub(super) ping: Option<PingRow>,
+}
+
+pub(super) struct GapRow {
+    /// The number of the earlier ping.
+    pub(super) after: u64,
+    pub(super) from: HtmlTime,
+    pub(super) until: Option<HtmlTime>,
+    pub(super) length: String,
+    /// The length of an open gap, which the page's script advances.
+    pub(super) ongoing: HtmlTime,
+}
+
+impl GapRow {
+    pub(super) fn of(earlier: &Ping, gap: PingGap) -> Self {
+        Self {
+            after: earlier.n,
+            from: HtmlTime::at(earlier.at),
+            until: gap.until.map(HtmlTime::at),
+            length: format_duration(gap.length),
+            ongoing: HtmlTime::ongoing(earlier.at),
+        }
+    }
 }
 
 #[derive(Debug, Eq, PartialEq)]
@@ -131,16 +159,20 @@ fn visible(c: char) -> char {
 }
 
 /// Draws the pings as bars whose height is the run time. A start ping gets a bar only if its run is
-/// open or never finished. Otherwise the closing ping represents the run.
-pub(super) fn bar_chart(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bars {
+/// open or never finished. Otherwise the closing ping represents the run. Each gap gets one bar.
+pub(super) fn bar_chart(
+    pings: &[Ping],
+    marks: &[Mark],
+    gaps: &[Option<PingGap>],
+    open: &[OpenRun],
+) -> Bars {
     let longest = marks.iter().filter_map(|mark| mark.run).max();
     let longest = longest.unwrap_or(Duration::ZERO);
     let is_open = |ping: &Ping| open.iter().any(|run| run.n == ping.n);
-    let both = pings.iter().zip(marks);
-    let own = both.filter(|(ping, mark)| {
+    let has_bar = |ping: &Ping, mark: &Mark| {
         ping.signal != Signal::Start || ping.shared || mark.never_finished || is_open(ping)
-    });
-    let all = own.map(|(ping, mark)| {
+    };
+    let ping_bar = |ping: &Ping, mark: &Mark| {
         let took = mark
             .run
             .map(|run| format!(", run time {}", format_run_time(run)));
@@ -160,10 +192,31 @@ pub(super) fn bar_chart(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bar
             },
             title: format!("{}: {}{took}{ended}", utc(ping.at), ping.signal),
         }
-    });
+    };
+    let all = pings
+        .iter()
+        .zip(marks)
+        .zip(gaps)
+        .flat_map(|((ping, mark), gap)| {
+            let gap = gap.map(|gap| BarValue {
+                class: "down gap",
+                height: 1.0,
+                title: format!(
+                    "{}: no ping for {}",
+                    utc(ping.at),
+                    format_duration(gap.length)
+                ),
+            });
+            gap.into_iter()
+                .chain(has_bar(ping, mark).then(|| ping_bar(ping, mark)))
+        });
     let failed = pings.iter().filter(|ping| ping.signal.is_failure()).count();
+    let gaps = match gaps.iter().flatten().count() {
+        0 => String::new(),
+        count => format!(", {}", counted(count, "gap")),
+    };
     let label = format!(
-        "Recent pings and run times: {}, {}",
+        "Recent pings and run times: {}, {}{gaps}",
         counted(pings.len(), "ping"),
         counted(failed, "failure")
     );

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vigilmon_api::secret::SecretKey;
 use vigilmon_common::heartbeat::{
-    HeartbeatDraft, HeartbeatSpec, LastPing, Mark, Method, PingToken, Signal,
+    HeartbeatDraft, HeartbeatSpec, LastPing, Mark, Method, PingGap, PingToken, Signal,
 };
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::draft::Known;
@@ -120,6 +120,7 @@ fn read(view: View, pings: Vec<Ping>, bodies: Vec<Option<Bytes>>) -> PageData {
         view,
         pings,
         bodies,
+        recent_incidents: Vec::new(),
         incidents: Vec::new(),
         uptime: Vec::new(),
     }
@@ -252,8 +253,13 @@ fn a_finished_run_is_drawn_once_and_one_that_never_ended_stands_out() {
         spared: Duration::ZERO,
         overrun: false,
     };
-    let drawn = pings::bar_chart(&pings, &marks, &[open]);
+    let mut gaps = [None; 5];
+    gaps[3] = Some(PingGap {
+        length: Duration::from_secs(100),
+        until: Some(pings[2].at),
+    });
+    let drawn = pings::bar_chart(&pings, &marks, &gaps, &[open]);
     let classes: Vec<&str> = drawn.bars.iter().map(|bar| bar.class).collect();
-    assert_eq!(classes, ["none", "late", "up", "begun"]);
-    assert!(drawn.bars[2].title.ends_with("exit 0, run time 40s"));
+    assert_eq!(classes, ["none", "late", "down gap", "up", "begun"]);
+    assert!(drawn.bars[3].title.ends_with("exit 0, run time 40s"));
 }
