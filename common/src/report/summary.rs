@@ -155,7 +155,7 @@ impl Summary {
     }
 }
 
-/// The dashboard's report for the month in which a period starts, with the same filter.
+/// The dashboard's report for a period, with the same filter.
 #[must_use]
 pub fn dashboard_link(
     public_url: &str,
@@ -164,7 +164,9 @@ pub fn dashboard_link(
     labels: &BTreeMap<String, String>,
 ) -> String {
     let mut query = url::form_urlencoded::Serializer::new(String::new());
-    query.append_pair("month", &period.start.strftime("%Y-%m").to_string());
+    let last_day = period.end.yesterday().unwrap_or(period.end);
+    query.append_pair("since", &period.start.to_string());
+    query.append_pair("until", &last_day.to_string());
     query.append_pair("tz", zone.name().unwrap_or("UTC"));
     for label in label_texts(labels) {
         query.append_pair("label", &label);
@@ -222,6 +224,24 @@ pub(crate) fn sample(target: Option<f64>, monitors: &[(&str, u64, u64)]) -> Summ
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_link_selects_the_days_of_the_period() {
+        let period = Period {
+            every: Frequency::Weekly,
+            start: jiff::civil::date(2026, 10, 26),
+            end: jiff::civil::date(2026, 11, 2),
+            span: crate::uptime::Span {
+                from: Time::EPOCH,
+                to: Time::EPOCH,
+            },
+        };
+        let link = dashboard_link("", &period, &Zone::default(), &BTreeMap::new());
+        assert_eq!(
+            link,
+            "/reports/uptime?since=2026-10-26&until=2026-11-01&tz=UTC"
+        );
+    }
 
     #[test]
     fn a_target_is_compared_with_the_exact_uptime() {

@@ -19,12 +19,8 @@ form?.addEventListener("formdata", (event) => {
     if (value === "") formData.delete(name);
   }
   // New dates are in the browser's zone, like the times on the page.
-  const hasDates = ["since", "until", "month"].some((name) => formData.has(name));
-  if (!hasDates || zone === "UTC" || !form.hasAttribute("data-local-dates")) return;
-  formData.set("tz", zone);
-  // The default is the current month in UTC, which can differ from the current month in that zone.
-  const month = form.querySelector("input[name=month]");
-  if (month instanceof HTMLInputElement && month.value === month.defaultValue) formData.delete("month");
+  const hasDates = ["since", "until"].some((name) => formData.has(name));
+  if (hasDates && zone !== "UTC" && form.hasAttribute("data-local-dates")) formData.set("tz", zone);
 });
 
 // A period and dates exclude each other, so the one that was changed last applies.

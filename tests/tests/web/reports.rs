@@ -21,10 +21,12 @@ fn the_report_follows_the_time_zone_of_the_browser() {
         wait_for_text(&browser, ".report-summary", "midnight UTC");
         browser.press(control);
         wait_for_text(&browser, ".report-summary", "midnight America/New_York");
-        // The current month in UTC may not have started in New York.
-        assert_eq!(browser.eval("location.search"), "?tz=America%2FNew_York");
+        let query = browser.eval("location.search").to_string();
+        assert!(query.contains("tz=America%2FNew_York"), "{query}");
     }
     assert_responsive_and_accessible(&browser, "the local report");
+    browser.press("[aria-label=Periods] a");
+    wait_for_text(&browser, "h1", "Uptime on ");
     let download = browser.eval("document.querySelector('.report-title a').href");
     assert!(download.to_string().contains("New_York"), "{download}");
     browser.press(".report-summary a");

@@ -1,4 +1,4 @@
-//! Monthly uptime reports: the calendar month, the order of the rows and their totals.
+//! Uptime reports: the period, the order of the rows and their totals.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -77,16 +77,7 @@ impl Month {
     /// Like [`Self::span`], with the midnights of `zone`.
     #[must_use]
     pub fn span_in(self, zone: &TimeZone) -> Span {
-        let start = |month: Self| {
-            let midnight = zone.to_timestamp(month.first_day.into());
-            midnight.map_or(month.span().from, |it| {
-                Time::from_millis(it.as_millisecond())
-            })
-        };
-        Span {
-            from: start(self),
-            to: start(self.next()),
-        }
+        Days::from(self).span_in(zone)
     }
 
     /// The English name with the year, such as `November 2026`.
@@ -111,6 +102,69 @@ impl FromStr for Month {
 impl fmt::Display for Month {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.first_day.strftime("%Y-%m"))
+    }
+}
+
+/// The period of a report, in whole days.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Days {
+    /// The first day.
+    pub first: Date,
+    /// The last day, which is included.
+    pub last: Date,
+}
+
+impl Days {
+    /// The common periods around `today`, with their names. Weeks start on Monday.
+    #[must_use]
+    pub fn presets(today: Date) -> [(&'static str, Self); 6] {
+        let ago = |first: i64, last: i64| Self {
+            first: today.saturating_sub(first.days()),
+            last: today.saturating_sub(last.days()),
+        };
+        let monday = i64::from(today.weekday().to_monday_zero_offset());
+        let month = Month {
+            first_day: today.first_of_month(),
+        };
+        [
+            ("Today", ago(0, 0)),
+            ("Yesterday", ago(1, 1)),
+            ("This week", ago(monday, monday - 6)),
+            ("Last week", ago(monday + 7, monday + 1)),
+            ("This month", month.into()),
+            ("Last month", month.previous().into()),
+        ]
+    }
+
+    /// The calendar month that has exactly these days.
+    #[must_use]
+    pub fn month(self) -> Option<Month> {
+        let month = Month {
+            first_day: self.first.first_of_month(),
+        };
+        (self == Self::from(month)).then_some(month)
+    }
+
+    /// From the start of the first day in `zone` to the end of the last.
+    #[must_use]
+    pub fn span_in(self, zone: &TimeZone) -> Span {
+        let start = |day: Date| {
+            let midnight = zone.to_timestamp(day.into());
+            midnight.map_or(Time::FAR_FUTURE, |it| {
+                Time::from_millis(it.as_millisecond())
+            })
+        };
+        Span {
+            from: start(self.first),
+            to: start(self.last.saturating_add(1.day())),
+        }
+    }
+}
+
+impl From<Month> for Days {
+    fn from(month: Month) -> Self {
+        let (first, last) = month.days();
+        Self { first, last }
     }
 }
 

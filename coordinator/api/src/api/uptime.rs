@@ -8,7 +8,6 @@ use vigilmon_common::name::Name;
 use vigilmon_common::notify::unheard;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::report::Month;
 use vigilmon_common::uptime::{CountedOutages, Span, Uptime};
 use vigilmon_engine::engine::Watched;
 use vigilmon_proto::convert::time;
@@ -54,7 +53,7 @@ pub(crate) async fn get(
     })
 }
 
-/// A monitor or heartbeat in a monthly report.
+/// A monitor or heartbeat in a report.
 pub struct ReportRow {
     pub id: MonitorId,
     pub name: Name,
@@ -63,7 +62,7 @@ pub struct ReportRow {
     pub uptime: Uptime,
 }
 
-/// A monthly report.
+/// The uptime report of the dashboard.
 #[derive(Default)]
 pub struct Report {
     pub rows: Vec<ReportRow>,
@@ -71,21 +70,18 @@ pub struct Report {
     pub outages: CountedOutages,
 }
 
-/// The uptime of all matching monitors and heartbeats in a month, sorted by name like [`get`].
-/// `span` is the month in the time zone of the report.
+/// The uptime of all matching monitors and heartbeats in `span`, sorted by name like [`get`].
 pub async fn report(
     ctx: &Viewer,
-    month: Month,
     span: Span,
     matches: impl Fn(&unheard::Watched<'_>) -> bool,
     lists_outages: bool,
 ) -> Result<Report> {
     if span.from > ctx.now() {
-        let message = format!("{month} is in the future");
         return Err(error::invalid_field(
-            "month",
-            &message,
-            "specify an earlier month",
+            "since",
+            "the period is in the future",
+            "specify an earlier start",
         ));
     }
     let (mut watched, mut heartbeats) = (Vec::new(), HashSet::new());

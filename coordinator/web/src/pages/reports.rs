@@ -1,4 +1,4 @@
-//! The monthly uptime report and its CSV download.
+//! The uptime report and its CSV download.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,8 +17,8 @@ use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::report::{Month, RETENTION, Totals, worst_first};
-use vigilmon_common::uptime::{DAY, IN_MEMORY, MARK_EVERY, Percent, Span};
+use vigilmon_common::uptime::report::{Days, Month, RETENTION, Totals, worst_first};
+use vigilmon_common::uptime::{IN_MEMORY, MARK_EVERY, Percent, Span};
 use vigilmon_proto::convert::uptime::{uptime_to_wire, uptimes_to_csv};
 
 use self::outages::OutageTable;
@@ -28,11 +28,12 @@ use crate::pages::components::list::{LONG_PAGE, Pager, Window};
 use crate::pages::components::params::{Params, link};
 use crate::pages::components::uptime::maintenance;
 use crate::pages::forms::filter_form::{
-    FilterErrors, date_at, parse_labels, time_zone, time_zone_name,
+    FilterErrors, date_at, date_input_type, parse_labels, time_zone, time_zone_name,
 };
 
 pub(super) mod objectives;
 mod outages;
+mod period;
 
 const PATH: &str = "/reports/uptime";
 /// With more monitors and heartbeats, live updates recalculate the report at most once a minute.
@@ -48,14 +49,16 @@ fn minute_in(time: Time, zone: &TimeZone) -> String {
 
 /// The report that a URL selects.
 struct View {
-    month: Month,
-    /// The text of the month input, which may be invalid.
-    month_text: String,
-    /// The IANA time zone of the month and of all dates. Empty for UTC.
+    /// The current month, unless the URL has a valid period.
+    days: Days,
+    /// The text of the date inputs, which may be invalid.
+    since: String,
+    until: String,
+    /// The IANA time zone of all dates. Empty for UTC.
     tz: String,
     zone: TimeZone,
     span: Span,
-    /// The URL has neither a month nor a zone, so the form may submit the browser's zone.
+    /// The URL has neither a period nor a zone, so the form may submit the browser's zone.
     accepts_local_zone: bool,
     label: String,
     labels: BTreeMap<String, String>,
@@ -68,29 +71,24 @@ impl View {
         let mut problems = Problems::none();
         let tz = params.one("tz");
         let zone = time_zone(tz);
-        let (mut month, mut month_text) = (
-            Month::containing_in(now, &zone),
-            params.one("month").to_owned(),
-        );
-        match month_text.parse::<Month>() {
-            Ok(parsed) => month = parsed,
-            Err(_) if month_text.is_empty() => {}
-            Err(error) => {
-                let message = format!("“{month_text}” is not a valid month");
-                problems.add("month", message, error.to_string());
-            }
-        }
-        if problems.is_empty() {
-            month_text = month.to_string();
-        }
+        let selected = period::read(params, date_at(now, &zone), &mut problems);
+        let days = selected.unwrap_or_else(|| Month::containing_in(now, &zone).into());
+        let (since, until) = match problems.is_empty() {
+            true => (days.first.to_string(), days.last.to_string()),
+            false => (
+                params.one("since").to_owned(),
+                params.one("until").to_owned(),
+            ),
+        };
         let label = params.label_text();
         Self {
-            month,
-            month_text,
+            days,
+            since,
+            until,
             tz: tz.to_owned(),
-            span: month.span_in(&zone),
+            span: days.span_in(&zone),
             zone,
-            accepts_local_zone: tz.is_empty() && params.one("month").is_empty(),
+            accepts_local_zone: tz.is_empty() && selected.is_none(),
             labels: parse_labels(&label, &mut problems),
             label,
             search: params.one("q").to_owned(),
@@ -98,21 +96,32 @@ impl View {
         }
     }
 
-    fn link(&self, path: &str, month: Month, page: &str) -> String {
-        let month = month.to_string();
-        let params = [
-            ("month", month.as_str()),
+    /// A link with a period, the time zone and further parameters.
+    fn dated_link(&self, path: &str, days: Days, more: &[(&str, &str)]) -> String {
+        let (since, until) = (days.first.to_string(), days.last.to_string());
+        let period = [
+            ("since", since.as_str()),
+            ("until", until.as_str()),
             ("tz", self.tz.as_str()),
+        ];
+        link(path, &[more, period.as_slice()].concat())
+    }
+
+    fn link(&self, path: &str, days: Days, page: &str) -> String {
+        let filters = [
             ("label", self.label.as_str()),
             ("q", self.search.as_str()),
             ("page", page),
         ];
-        link(path, &params)
+        self.dated_link(path, days, &filters)
     }
 
     fn unfiltered(&self) -> String {
-        let month = self.month.to_string();
-        link(PATH, &[("month", month.as_str()), ("tz", self.tz.as_str())])
+        self.dated_link(PATH, self.days, &[])
+    }
+
+    fn input_types(&self) -> (&'static str, &'static str) {
+        (date_input_type(&self.since), date_input_type(&self.until))
     }
 
     fn current_month(&self) -> String {
@@ -123,17 +132,9 @@ impl View {
         time_zone_name(&self.tz)
     }
 
-    /// The link to the incidents of the month that match one more filter.
+    /// The link to the incidents of the period that match one more filter.
     fn incidents(&self, filter: (&str, &str)) -> String {
-        let (since, until) = self.month.days();
-        let (since, until) = (since.to_string(), until.to_string());
-        let params = [
-            filter,
-            ("since", since.as_str()),
-            ("until", until.as_str()),
-            ("tz", self.tz.as_str()),
-        ];
-        link("/incidents", &params)
+        self.dated_link("/incidents", self.days, &[filter])
     }
 
     /// The form for a channel that receives this report every month.
@@ -158,7 +159,7 @@ impl View {
             has_labels(one.labels, &self.labels)
                 && words.all(|word| contains_folded(one.name.as_str(), word))
         };
-        report(ctx, self.month, self.span, matches, lists_outages).await
+        report(ctx, self.span, matches, lists_outages).await
     }
 }
 
@@ -267,18 +268,26 @@ fn downtime(down: Duration, observed: Duration) -> String {
     }
 }
 
+/// The link to a common period.
+struct Preset {
+    name: &'static str,
+    path: String,
+    is_current: bool,
+}
+
 #[derive(Template)]
 #[template(path = "pages/reports.html", blocks = ["main"])]
 struct ReportPage {
     frame: Frame,
     view: View,
     labels: Vec<String>,
-    /// The links to the adjacent months that can have data, and their names.
+    presets: [Preset; 6],
+    /// For a whole month, the links to the adjacent months that can have data, and their names.
     previous: Option<(String, String)>,
     next: Option<(String, String)>,
     csv: String,
     incidents: String,
-    /// The time of the figures, if the month has not ended.
+    /// The time of the figures, if the period has not ended.
     as_of: Option<String>,
     retention_days: u64,
     is_partly_expired: bool,
@@ -301,17 +310,13 @@ pub(super) async fn page(
 ) -> PageResult {
     let now = ctx.now();
     let view = View::read(&params, now);
-    let (month, current, oldest) = (
-        view.month,
+    let (days, span, kept_from) = (view.days, view.span, now - RETENTION);
+    let (current, oldest) = (
         Month::containing_in(now, &view.zone),
-        Month::containing_in(now - RETENTION, &view.zone),
+        Month::containing_in(kept_from, &view.zone),
     );
-    let mut frame = Frame::new(
-        &pages,
-        &ctx,
-        "reports",
-        &format!("Uptime in {}", month.name()),
-    );
+    let (is_future, is_expired) = (span.from > now, span.to <= kept_from);
+    let mut frame = Frame::new(&pages, &ctx, "reports", &period::title(days));
     let (existing, mut labels) = {
         let directory = ctx.resources();
         let existing = directory.monitor_count() + directory.heartbeat_count();
@@ -326,7 +331,7 @@ pub(super) async fn page(
     let is_valid = view.errors.0.is_empty();
     let is_costly = is_valid && (existing > LIVE_MAX || view.span.from < now - IN_MEMORY);
     let version = is_costly.then(|| {
-        let path = view.link(PATH, month, params.one("page"));
+        let path = view.link(PATH, days, params.one("page"));
         format!("{path} {}", now.floor(MARK_EVERY))
     });
     if let Some(response) = version
@@ -336,16 +341,16 @@ pub(super) async fn page(
         return Ok(response);
     }
 
-    let found = match is_valid && (oldest..=current).contains(&month) {
+    let found = match is_valid && !is_future && !is_expired {
         true => view.report(&ctx, view.is_filtered()).await?,
         false => Report::default(),
     };
     let outages = OutageTable::of(&found, view.span, &view.zone);
     let mut rows = found.rows;
     rows.sort_by_cached_key(|row| worst_first(&row.uptime));
-    let empty = if month > current {
+    let empty = if is_future {
         Some(Empty::Future)
-    } else if month < oldest {
+    } else if is_expired {
         Some(Empty::Expired)
     } else if existing == 0 {
         Some(Empty::NoMonitors)
@@ -356,18 +361,30 @@ pub(super) async fn page(
         rows.is_empty().then_some(Empty::NotCreatedYet)
     };
     let window = Window::new(params.page(), LONG_PAGE, rows.len());
-    let pager = window.pager(|page| view.link(PATH, month, &page.to_string()));
-    let adjacent = |month: Month| (view.link(PATH, month, ""), month.name());
+    let pager = window.pager(|page| view.link(PATH, days, &page.to_string()));
+    let adjacent = |month: Month| (view.link(PATH, month.into(), ""), month.name());
+    let presets = Days::presets(date_at(now, &view.zone)).map(|(name, preset)| Preset {
+        name,
+        path: view.link(PATH, preset, ""),
+        is_current: is_valid && preset == days,
+    });
     let page = ReportPage {
         frame,
         labels,
-        previous: (month > oldest).then(|| adjacent(month.previous().min(current))),
-        next: (month < current).then(|| adjacent(month.next().max(oldest))),
-        csv: view.link("/reports/uptime.csv", month, ""),
+        presets,
+        previous: days
+            .month()
+            .filter(|it| *it > oldest)
+            .map(|it| adjacent(it.previous().min(current))),
+        next: days
+            .month()
+            .filter(|it| *it < current)
+            .map(|it| adjacent(it.next().max(oldest))),
+        csv: view.link("/reports/uptime.csv", days, ""),
         incidents: view.incidents(("label", view.label.as_str())),
-        as_of: (month == current).then(|| minute_in(now, &view.zone)),
-        retention_days: RETENTION.as_secs() / DAY.as_secs(),
-        is_partly_expired: month == oldest,
+        as_of: (now < span.to).then(|| minute_in(now, &view.zone)),
+        retention_days: period::RETENTION_DAYS,
+        is_partly_expired: span.from < kept_from,
         empty,
         summary: Summary::of(&rows),
         rows: window
@@ -383,7 +400,7 @@ pub(super) async fn page(
     Ok(render_mode.versioned(response, version.as_deref()))
 }
 
-/// All matching rows, as `vigilmon uptime --month MONTH --tz ZONE -o csv` prints them.
+/// All matching rows, as `vigilmon uptime -o csv` prints them for the same period.
 pub(super) async fn csv(ctx: Viewer, params: Params) -> PageResult {
     let view = View::read(&params, ctx.now());
     if !view.errors.0.is_empty() {
@@ -396,7 +413,7 @@ pub(super) async fn csv(ctx: Viewer, params: Params) -> PageResult {
         (CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
         (
             CONTENT_DISPOSITION,
-            format!("attachment; filename=\"uptime-{}.csv\"", view.month),
+            format!("attachment; filename=\"{}\"", period::file_name(view.days)),
         ),
     ];
     // Without a byte order mark, Excel does not read the file as UTF-8.

@@ -1,7 +1,10 @@
-//! The filters of the incident list, and the monthly uptime report with its CSV download.
+//! The filters of the incident list, and the uptime report with its CSV download.
+
+use std::time::{Duration, Instant};
 
 use http::Method;
 use serde_json::Value;
+use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::Month;
 use vigilmon_tests::background::{ask, get};
 use vigilmon_tests::cli::Cli;
@@ -10,7 +13,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{Page, Visitor};
 use vigilmon_tests::wait;
 
-use crate::fixture::WAIT_TIMEOUT;
+use crate::fixture::{WAIT_TIMEOUT, wall_time};
 
 /// Adds a heartbeat and returns its ping URL.
 fn add_heartbeat(cli: &Cli, name: &str, label: &str) -> String {
@@ -245,6 +248,20 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
     assert_eq!(stable(&download(&month).body), stable(&printed(&month)));
     download("2999-01").expect(422);
     download("soon").expect(422);
+    for (query, error) in [
+        ("until=2026-03-01", "The start is missing"),
+        ("since=2999-01-01", "The start is in the future"),
+        (
+            "since=2026-03-02&until=2026-03-01",
+            "The start is after the end",
+        ),
+        ("since=2025-01-01&until=2026-02-05", "longer than 400 days"),
+        ("since=2026-03-01T08:00", "is not a valid date"),
+        ("since=9999-12-31&until=9999-12-31", "is not a valid date"),
+    ] {
+        report(format!("{month}&{query}")).shows(error);
+        download(&format!("{month}&{query}")).expect(422);
+    }
 
     // The page, its links and the download use the zone in the URL.
     let local = format!("{earlier}&tz=Asia/Kathmandu");
@@ -254,7 +271,7 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
         format!("\u{feff}{}", cli.ok(&words(&line)))
     );
     assert_ne!(download(&local).body, csv.body);
-    let page = report(local).shows("Month (Asia/Kathmandu)");
+    let page = report(local).shows("From (Asia/Kathmandu)");
     let links = between(&page, "href=\"/reports/uptime?", "\"");
     assert!(!links.is_empty());
     assert!(links.iter().all(|it| it.contains("Kathmandu")), "{links:?}");
@@ -284,4 +301,70 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
             update(first.headers["etag"].to_str().unwrap()).status == 304
         },
     );
+}
+
+#[test]
+fn the_csv_of_a_day_or_a_week_equals_that_of_the_uptime_command() {
+    // The first day, the last day, the day after it, and Berlin's offset then. 2026-03-29 has 23 hours.
+    let periods = [
+        ("2026-01-14", "2026-01-14", "2026-01-15", "+01:00"),
+        ("2026-01-26", "2026-02-01", "2026-02-02", "+01:00"),
+        ("2026-03-23", "2026-03-29", "2026-03-30", "+02:00"),
+    ];
+    // The coordinator's clock never reaches the real date, so this history does not expire.
+    let starting_at = |time: Time| {
+        let behind = (Time::EPOCH + wall_time(Instant::now())).since(time);
+        let options = Options::coordinator().fault("none");
+        options.env("VIGILMON_FAULT_CLOCK_BEHIND", &behind.as_secs().to_string())
+    };
+    let midnight = |day: &str, offset: &str| {
+        let hours = offset[1..3].parse().unwrap();
+        Time::parse_rfc3339(&format!("{day}T00:00:00Z")).unwrap() - Duration::from_hours(hours)
+    };
+    let mut up = Up::start(&starting_at(midnight("2026-01-12", "+01:00")));
+    let cli = up.cli();
+    let added = cli.json(&words("heartbeat add job --every 365d"));
+    let url = added["ping_url"].as_str().unwrap();
+    // One outage on each side of each boundary.
+    let margin = Duration::from_mins(30);
+    for (first, _, after, offset) in periods {
+        for boundary in [midnight(first, "+01:00"), midnight(after, offset)] {
+            for time in [boundary - margin, boundary + margin] {
+                up.start_again(&starting_at(time));
+                ping(url, 1);
+                wait::until_true_slow("the outage is counted", WAIT_TIMEOUT, || {
+                    let rows = cli.rows(&["uptime", "--since", &(time - margin).to_rfc3339()]);
+                    rows[0]["down_seconds"].as_f64() > Some(0.0)
+                });
+                ping(url, 0);
+            }
+        }
+    }
+
+    let visitor = Visitor::operator(&up);
+    for (first, last, after, _) in periods {
+        let query = format!("since={first}&until={last}&tz=Europe/Berlin");
+        let line = format!("uptime --since {first} --until {after} --tz Europe/Berlin");
+        assert_eq!(cli.rows(&words(&line))[0]["outages"], 2, "{line}");
+        let printed = cli.ok(&words(&format!("{line} -o csv")));
+        let csv = visitor.get(&format!("/reports/uptime.csv?{query}"));
+        assert_eq!(csv.body, format!("\u{feff}{printed}"), "{query}");
+        let disposition = format!("attachment; filename=\"uptime-{first}-to-{last}.csv\"");
+        assert_eq!(
+            csv.header("content-disposition"),
+            Some(disposition.as_str())
+        );
+    }
+    for (period, title) in [
+        ("Yesterday", "Uptime on 2026-03-29"),
+        ("This week", "Uptime from 2026-03-30 to 2026-04-05"),
+        ("Last week", "Uptime from 2026-03-23 to 2026-03-29"),
+        ("Last month", "Uptime in February 2026"),
+    ] {
+        let page = visitor.get("/reports/uptime?tz=Europe/Berlin&q=job");
+        let (before, _) = page.body.split_once(&format!("\">{period}<")).unwrap();
+        let link = before.rsplit('"').next().unwrap().replace("&#38;", "&");
+        let page = visitor.get(&link).shows(title).shows("matching “job”");
+        page.shows(&format!("aria-current=\"true\">{period}<"));
+    }
 }

@@ -30,6 +30,29 @@ pub(crate) fn date_at(time: Time, zone: &TimeZone) -> Date {
     zone.to_datetime(time).date()
 }
 
+/// Parses exactly what a date input submits.
+pub(crate) fn parse_date(text: &str) -> Option<Date> {
+    let date = text.parse::<Date>().ok();
+    date.filter(|date| date.to_string() == text)
+}
+
+/// A date input would discard any other text, such as a time or a typo.
+pub(crate) fn date_input_type(text: &str) -> &'static str {
+    match text.is_empty() || parse_date(text).is_some() {
+        true => "date",
+        false => "text",
+    }
+}
+
+pub(crate) fn reject_date(field: &str, text: &str, problems: &mut Problems) {
+    let message = format!("“{text}” is not a valid date");
+    problems.add(
+        field,
+        message,
+        "use the format YYYY-MM-DD, such as 2026-11-01",
+    );
+}
+
 /// Parses the label text of a filter, which may be blank.
 pub(crate) fn parse_labels(text: &str, problems: &mut Problems) -> BTreeMap<String, String> {
     let mut labels = BTreeMap::new();

@@ -1,7 +1,6 @@
 //! The filters of the incident list, as the URL specifies them.
 
 use jiff::ToSpan as _;
-use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use vigilmon_api::api::Viewer;
 use vigilmon_common::problem::Problems;
@@ -13,7 +12,9 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::IncidentStatus::{Acknowledged, Open, Resolved};
 
 use crate::pages::components::params::{Params, link};
-use crate::pages::forms::filter_form::{parse_labels, time_zone, time_zone_name, watched_name};
+use crate::pages::forms::filter_form::{
+    date_input_type, parse_labels, reject_date, time_zone, time_zone_name, watched_name,
+};
 
 /// The values of `state`. As everywhere in the dashboard, an acknowledged incident is still open.
 pub(super) const STATES: [(&str, &[v1::IncidentStatus]); 4] = [
@@ -97,21 +98,13 @@ impl View {
         has_dates.then(|| time_zone_name(&self.tz))
     }
 
-    /// A date input would discard any other text, such as a time or a typo.
     pub(super) fn input_type(&self, field: &str) -> &'static str {
         let text = if field == "since" {
             &self.since
         } else {
             &self.until
         };
-        let is_date = text
-            .parse::<Date>()
-            .is_ok_and(|date| date.to_string() == *text);
-        if text.is_empty() || is_date {
-            "date"
-        } else {
-            "text"
-        }
+        date_input_type(text)
     }
 
     /// The API request with the filters that are valid.
@@ -173,12 +166,7 @@ fn parse_time(
         TimeInput::TimeOfDay(_) => Err(InvalidTimeInput::Format),
     });
     if parsed.is_err() {
-        let message = format!("“{text}” is not a valid date");
-        problems.add(
-            field,
-            message,
-            "use the format YYYY-MM-DD, such as 2026-11-01",
-        );
+        reject_date(field, text, problems);
     }
     parsed.ok()
 }

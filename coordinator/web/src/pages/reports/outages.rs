@@ -15,7 +15,7 @@ pub(super) struct OutageRow {
     /// In the time zone of the report, which may differ from the browser's.
     pub(super) start: String,
     pub(super) downtime: String,
-    /// Marks an outage that extends beyond the month.
+    /// Marks an outage that extends beyond the period.
     pub(super) note: &'static str,
 }
 
@@ -26,7 +26,7 @@ pub(super) struct OutageTable {
 }
 
 impl OutageTable {
-    pub(super) fn of(report: &Report, month: Span, zone: &TimeZone) -> Self {
+    pub(super) fn of(report: &Report, period: Span, zone: &TimeZone) -> Self {
         let names: HashMap<_, _> = report.rows.iter().map(|it| (it.id, &it.name)).collect();
         let row = |outage: &CountedOutage| {
             let start = Timestamp::from_millisecond(outage.from.as_millis()).unwrap_or_default();
@@ -38,7 +38,7 @@ impl OutageTable {
                     true => "0s".to_owned(),
                     false => format_duration(outage.down),
                 },
-                note: note(outage, month),
+                note: note(outage, period),
             })
         };
         let outages = &report.outages;
@@ -53,15 +53,15 @@ impl OutageTable {
     }
 }
 
-fn note(outage: &CountedOutage, month: Span) -> &'static str {
-    let ends_later = outage.to.map(|to| to > month.to);
-    match (outage.from < month.from, ends_later) {
+fn note(outage: &CountedOutage, period: Span) -> &'static str {
+    let ends_later = outage.to.map(|to| to > period.to);
+    match (outage.from < period.from, ends_later) {
         (false, Some(false)) => "",
-        (false, Some(true)) => "Ended after this month",
+        (false, Some(true)) => "Ended after this period",
         (false, None) => "Ongoing",
-        (true, Some(false)) => "Began before this month",
-        (true, Some(true)) => "Began before and ended after this month",
-        (true, None) => "Began before this month, ongoing",
+        (true, Some(false)) => "Began before this period",
+        (true, Some(true)) => "Began before and ended after this period",
+        (true, None) => "Began before this period, ongoing",
     }
 }
 
@@ -75,15 +75,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_outage_that_extends_beyond_the_month_is_marked() {
-        let month = Span {
+    fn only_an_outage_that_extends_beyond_the_period_is_marked() {
+        let period = Span {
             from: Time::from_secs(10),
             to: Time::from_secs(20),
         };
         for (from, to, expected) in [
             (10, Some(20), ""),
-            (9, Some(20), "Began before this month"),
-            (10, Some(21), "Ended after this month"),
+            (9, Some(20), "Began before this period"),
+            (10, Some(21), "Ended after this period"),
             (10, None, "Ongoing"),
         ] {
             let outage = CountedOutage {
@@ -92,7 +92,7 @@ mod tests {
                 to: to.map(Time::from_secs),
                 down: Duration::ZERO,
             };
-            assert_eq!(note(&outage, month), expected);
+            assert_eq!(note(&outage, period), expected);
         }
     }
 }
