@@ -175,7 +175,7 @@ impl Recurrence {
             (false, Some(ordinal)) => format!("{ordinal} time"),
             (false, None) => format!("{} times", self.count),
         };
-        format!("{times} in 30 days with this reason")
+        format!("{times} in 30 days with this type of failure")
     }
 }
 

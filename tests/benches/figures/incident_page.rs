@@ -73,7 +73,9 @@ impl Run {
         let monitor = up.cli().json(&["monitor", "show", "load-0"]);
         let id = monitor["incident"].as_str().expect("the monitor is down");
         let path = format!("/incidents/{id}");
-        Visitor::operator(up).get(&path).shows("Began with");
+        Visitor::operator(up)
+            .get(&path)
+            .shows("Began around the same time as");
         path
     }
 }

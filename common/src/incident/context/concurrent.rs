@@ -163,8 +163,8 @@ impl Concurrent {
         for group in self.listed.chunk_by(|a, b| a.relation == b.relation) {
             for (index, one) in group.iter().enumerate() {
                 let separator = match index {
-                    0 if parts.is_empty() => "Began with ",
-                    0 => "; also with ",
+                    0 if parts.is_empty() => "Began around the same time as ",
+                    0 => "; also ",
                     _ if index + 1 == group.len() => " and ",
                     _ => ", ",
                 };
@@ -172,7 +172,7 @@ impl Concurrent {
             }
             match group[0].relation {
                 Relation::SameHost => parts.push(plain(", on the same host")),
-                Relation::SameReason => parts.push(plain(", for the same reason")),
+                Relation::SameReason => parts.push(plain(", with the same type of failure")),
                 Relation::SameTime => {}
             }
         }

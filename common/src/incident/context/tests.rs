@@ -104,8 +104,8 @@ fn concurrent_incidents_are_ranked_by_host_and_reason_and_the_rest_is_counted() 
     };
     assert_eq!(
         select(&onsets).unwrap().summary(),
-        "Began with `m1` and `m2`, on the same host; also with `m3`, for the same reason; \
-         also with `m4` and `m5`; and 2 more"
+        "Began around the same time as `m1` and `m2`, on the same host; \
+         also `m3`, with the same type of failure; also `m4` and `m5`; and 2 more"
     );
     assert_eq!(select(&onsets[..3]), None);
 }
@@ -121,11 +121,14 @@ fn a_monitor_with_several_concurrent_incidents_is_listed_once() {
         Concurrent::select(&own(), onsets, |id| all.iter().find(|it| it.id == id)).unwrap()
     };
     let of_one_monitor = select(&onsets[..2]);
-    assert_eq!(of_one_monitor.summary(), "Began with `m1`");
+    assert_eq!(
+        of_one_monitor.summary(),
+        "Began around the same time as `m1`"
+    );
     assert_eq!(of_one_monitor.listed[0].id, all[1].id, "the closer start");
     assert_eq!(
         select(&onsets).summary(),
-        "Began with `m1`, `m2`, `m3`, `m4` and `m5`; and 4 more"
+        "Began around the same time as `m1`, `m2`, `m3`, `m4` and `m5`; and 4 more"
     );
 }
 
@@ -142,7 +145,10 @@ fn a_recurrence_has_the_same_reason_within_30_days_and_shows_the_last_comment() 
         earlier[1].add(TransitionKind::Commented, author, None, time(-DAY));
     }
     let found = Recurrence::select(&own(), &earlier).unwrap();
-    assert_eq!(found.summary(), "Third time in 30 days with this reason");
+    assert_eq!(
+        found.summary(),
+        "Third time in 30 days with this type of failure"
+    );
     assert_eq!(found.previous, earlier[1].id);
     assert_eq!(found.comment.as_deref(), Some("the disk was full"));
     assert_eq!(Recurrence::select(&own(), &earlier[..1]), None);

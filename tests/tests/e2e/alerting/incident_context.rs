@@ -77,7 +77,7 @@ fn an_incident_shows_its_edit_its_neighbors_and_its_predecessor_within_its_proje
     let why = run(&format!("incident why {second}"));
     for fact in [
         "What led to it\n  Edited ",
-        "Began with `cart`, on the same host\n",
+        "Began around the same time as `cart`, on the same host\n",
         "Second time in 30 days",
         "a <b>typo</b>",
     ] {
