@@ -88,7 +88,7 @@ impl AccountMailer {
             ),
             lifetime: "7 days",
         };
-        self.enqueue(to, template, async { Ok(Some(secret)) })
+        self.enqueue(to, template, async { Ok(Some(secret)) }, || {})
     }
 
     /// Creates and emails a sign-up link, unless the address has an account. The time that this call
@@ -102,12 +102,13 @@ impl AccountMailer {
         };
         let (engine, email) = (self.0.engine.clone(), to.clone());
         let link = async move { engine.create_sign_up_link(email).await };
-        self.enqueue(to, template, link);
+        self.enqueue(to, template, link, || {});
     }
 
     /// Creates and emails a password reset link, if the address has an account. The time that this
     /// call takes does not depend on the address.
-    pub fn send_reset_link(&self, to: Email) {
+    /// `on_failure` is called if the email is abandoned.
+    pub fn send_reset_link(&self, to: Email, on_failure: impl FnOnce() + Send + 'static) {
         let template = Template {
             kind: "password reset",
             subject: "Reset your Vigilmon password",
@@ -117,7 +118,7 @@ impl AccountMailer {
         };
         let (engine, email) = (self.0.engine.clone(), to.clone());
         let link = async move { engine.create_reset_link(email).await };
-        self.enqueue(to, template, link);
+        self.enqueue(to, template, link, on_failure);
     }
 
     /// `link` yields the link's secret, or `None` if no email is to be sent.
@@ -126,9 +127,11 @@ impl AccountMailer {
         to: Email,
         template: Template,
         link: impl Future<Output = Result<Option<String>, AccountError>> + Send + 'static,
+        on_failure: impl FnOnce() + Send + 'static,
     ) -> bool {
         let kind = template.kind;
         let Ok(slot) = Arc::clone(&self.0.queue).try_acquire_owned() else {
+            on_failure();
             tracing::warn!(kind, %to, "account email dropped because the queue is full");
             return false;
         };
@@ -145,6 +148,7 @@ impl AccountMailer {
             };
             let sent = stop.run_until_cancelled(send).await;
             if let Err(error) = sent.unwrap_or_else(|| Err("the coordinator stopped".to_owned())) {
+                on_failure();
                 tracing::warn!(kind, %to, error, "account email not sent");
             }
             Ok(())

@@ -8,18 +8,27 @@ use super::{AddressKey, address_key};
 
 /// The number of emails per hour for all addresses together.
 pub const MAILS_PER_HOUR: usize = 100;
+/// The number of emails per hour to an address whose emails fail.
+const ATTEMPTS_PER_ADDRESS: usize = 3;
 const WINDOW: Duration = Duration::from_hours(1);
 
 /// The emails of the last hour.
 #[derive(Debug, Default)]
 pub struct MailLimit {
-    sent: Vec<(AddressKey, Time)>,
+    sent: Vec<Attempt>,
+}
+
+#[derive(Debug)]
+struct Attempt {
+    address: AddressKey,
+    at: Time,
+    has_failed: bool,
 }
 
 /// The limit that an email would exceed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum MailLimited {
-    /// One email per address and hour.
+    /// One email per address and hour, or three if they fail.
     Address,
     /// [`MAILS_PER_HOUR`].
     Total,
@@ -31,20 +40,34 @@ impl MailLimit {
     /// # Errors
     /// The email must not be sent. It is not counted.
     pub fn admit(&mut self, address: &str, now: Time) -> Result<(), MailLimited> {
-        self.sent.retain_mut(|(_, at)| {
+        self.sent.retain_mut(|Attempt { at, .. }| {
             // Setting the clock back must not extend the window.
             *at = now.min(*at);
             now.since(*at) < WINDOW
         });
         let key = address_key(address);
-        if self.sent.iter().any(|(sent, _)| *sent == key) {
+        let own = || self.sent.iter().filter(|it| it.address == key);
+        if own().any(|it| !it.has_failed) || own().count() >= ATTEMPTS_PER_ADDRESS {
             return Err(MailLimited::Address);
         }
         if self.sent.len() >= MAILS_PER_HOUR {
             return Err(MailLimited::Total);
         }
-        self.sent.push((key, now));
+        self.sent.push(Attempt {
+            address: key,
+            at: now,
+            has_failed: false,
+        });
         Ok(())
+    }
+
+    /// Allows another email to an address whose last one was not delivered. That one still counts
+    /// toward the total.
+    pub fn record_failure(&mut self, address: &str) {
+        let key = address_key(address);
+        if let Some(last) = self.sent.iter_mut().rfind(|it| it.address == key) {
+            last.has_failed = true;
+        }
     }
 }
 
@@ -63,6 +86,20 @@ mod tests {
         let early = T + WINDOW - SECOND;
         assert_eq!(limit.admit("a", early), Err(MailLimited::Address));
         assert_eq!(limit.admit("a", T + WINDOW), Ok(()));
+    }
+
+    #[test]
+    fn a_failed_email_allows_another_up_to_three_and_counts_toward_the_total() {
+        let mut limit = MailLimit::default();
+        for _ in 0..3 {
+            assert_eq!(limit.admit("a", T), Ok(()));
+            limit.record_failure("b");
+            assert_eq!(limit.admit("a", T), Err(MailLimited::Address));
+            limit.record_failure("a");
+        }
+        assert_eq!(limit.admit("a", T), Err(MailLimited::Address));
+        let admitted = (0..MAILS_PER_HOUR).filter(|n| limit.admit(&n.to_string(), T).is_ok());
+        assert_eq!(admitted.count(), MAILS_PER_HOUR - 3);
     }
 
     #[test]

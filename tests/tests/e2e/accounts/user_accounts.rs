@@ -10,6 +10,9 @@ use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::oidc::Provider;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Page, Visitor};
+use vigilmon_tests::wait;
+
+use crate::fixture::WAIT_TIMEOUT;
 
 const ADMIN: &str = "admin@example.com";
 const USER: &str = "user@example.com";
@@ -341,6 +344,28 @@ fn sign_up_and_password_reset_do_not_reveal_which_addresses_have_accounts() {
         .expect(200);
     visitor
         .get(&mail.link_to(USER, 1))
+        .shows("Reset your password");
+}
+
+#[test]
+fn a_password_reset_can_be_requested_again_after_its_email_failed() {
+    let mail = MailServer::start();
+    let mut up = Up::start(&Options::coordinator().smtp(&mail));
+    Visitor::set_up(&up, ADMIN);
+    let request = |up: &Up| {
+        Visitor::new(up)
+            .post("/account/forgot", &[("email", ADMIN)])
+            .status
+    };
+    mail.refuse(&[(ADMIN, "550 no such user")]);
+    assert_eq!(request(&up), 200);
+    wait::until_true("the email fails", WAIT_TIMEOUT, || {
+        up.process().log().contains("account email not sent")
+    });
+    mail.refuse(&[]);
+    assert_eq!(request(&up), 200);
+    Visitor::new(&up)
+        .get(&mail.link_to(ADMIN, 0))
         .shows("Reset your password");
 }
 

@@ -68,7 +68,11 @@ impl AccountAccess {
         let admitted = self.limits().mails.admit(&key, self.now());
         match (admitted, request) {
             (Ok(()), LinkRequest::SignUp) => mailer.send_sign_up_link(email),
-            (Ok(()), LinkRequest::PasswordReset) => mailer.send_reset_link(email),
+            (Ok(()), LinkRequest::PasswordReset) => {
+                // Not for sign-up, where anyone can enter addresses that bounce.
+                let access = self.clone();
+                mailer.send_reset_link(email, move || access.limits().mails.record_failure(&key));
+            }
             (Err(MailLimited::Address), _) => {}
             (Err(MailLimited::Total), _) => {
                 self.metrics().sign_in_mail_limited.inc();
