@@ -490,7 +490,8 @@ impl<M: Default + 'static> Form<M> {
                 {
                     text.clone_from(kept);
                 } else if shows_mask && has_leftover_mask(leaf.key, text) {
-                    let remedy = format!("remove the {MASK} that stands for the stored value");
+                    let remedy =
+                        format!("remove the {MASK}, or use the CLI to store this character");
                     problems.add(&leaf.path, "the new value contains the placeholder", remedy);
                 }
             }
