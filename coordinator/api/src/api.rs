@@ -43,7 +43,7 @@ mod holds;
 pub mod incident;
 pub mod incident_context;
 pub mod incoming;
-mod mailing;
+pub mod mailing;
 pub mod member;
 mod method;
 mod methods;

@@ -20,6 +20,7 @@ mod incident;
 mod incident_rows;
 mod live_updates;
 mod manual;
+mod messages;
 mod monitor_page;
 mod navigation;
 mod notices;

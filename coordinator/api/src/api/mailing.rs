@@ -8,7 +8,8 @@ use vigilmon_proto::v1;
 use super::Viewer;
 
 /// `None` unless the page has subscriptions enabled.
-pub(super) fn queue(ctx: &Viewer, page: StatusPageId) -> Option<v1::MailingQueue> {
+#[must_use]
+pub fn queue(ctx: &Viewer, page: StatusPageId) -> Option<v1::MailingQueue> {
     let status = ctx.mailing_status(page)?;
     let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
     let jobs = status.jobs.into_iter();

@@ -231,9 +231,14 @@ fn an_editor_creates_edits_and_deletes_an_objective_in_the_dashboard() {
     assert_eq!(invalid.status, 422, "{}", invalid.body);
     assert!(invalid.body.contains("leaves no error budget"));
     let values = [("name", "api"), ("labels", "team=<b>"), ("target", "99.9")];
-    assert_eq!(submit("/new/objective", &values).status, 303);
+    // Nothing has this label, which causes a warning.
+    assert!(
+        submit("/new/objective", &values)
+            .body
+            .contains("Objective saved")
+    );
     let edited = submit("/reports/objectives/api/edit", &[("window", "month")]);
-    assert_eq!(edited.status, 303, "{}", edited.body);
+    assert!(edited.body.contains("Objective saved"), "{}", edited.body);
     assert_eq!(json(&cli, "objective show api")["window"], "month");
 
     let viewed = DashboardSession::sign_in(&up, "viewer").get("/reports/objectives");

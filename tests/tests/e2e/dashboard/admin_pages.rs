@@ -136,7 +136,8 @@ fn a_region_is_assigned_unassigned_and_deleted() {
     rejected.shows("“api”: it would have no regions");
     act(&sign_in_as(&up, "default", "viewer"), "typo/assign").expect(403);
     let editor = sign_in_as(&up, "default", "editor");
-    let list = admin.follow(act(&editor, "typo/assign").expect(303));
+    act(&editor, "typo/assign").shows("there is no agent in typo");
+    let list = admin.get("/agents");
     assert!(!list.shows("typo/unassign").body.contains("typo/remove"));
     act(&admin, "typo/remove").expect(409);
 

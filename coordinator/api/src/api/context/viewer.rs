@@ -108,7 +108,7 @@ impl Viewer {
         pub(in crate::api) fn watched_after(name: &str, limit: usize) -> Vec<Watched>;
         pub(in crate::api) fn compact_configuration() -> CompactConfiguration;
         pub(in crate::api) fn epoch() -> Epoch;
-        pub fn mailing_status(page: StatusPageId) -> Option<MailingStatus>;
+        pub(in crate::api) fn mailing_status(page: StatusPageId) -> Option<MailingStatus>;
     }
 
     delegate! {

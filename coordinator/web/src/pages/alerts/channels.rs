@@ -157,7 +157,7 @@ pub(crate) fn new_channel_path(ctx: &Viewer) -> &'static str {
 
 /// The warning for a test that has not succeeded. A slow recipient can still accept it.
 fn test_warning(result: &v1::TestChannelResponse) -> Option<String> {
-    let detail = result.detail.trim_end_matches('.');
+    let detail = &result.detail;
     (!result.delivered).then(|| format!("the test failed or is still pending: {detail}"))
 }
 

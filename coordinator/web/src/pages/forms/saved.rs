@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use askama::Template;
 use axum::response::Response;
 use vigilmon_common::fleet::coverage::abbreviated;
-use vigilmon_common::plural::counted;
 use vigilmon_proto::v1;
 
 use crate::pages::{Frame, RenderMode, see_other};
@@ -30,14 +29,10 @@ pub(crate) fn respond(
     render_mode: &RenderMode,
     heading: &str,
     path: &str,
-    mut warnings: Vec<String>,
+    warnings: Vec<String>,
 ) -> Response {
     if warnings.is_empty() {
         return see_other(path);
-    }
-    if warnings.len() > WARNINGS_MAX {
-        let omitted = warnings.split_off(WARNINGS_MAX).len();
-        warnings.push(format!("{} omitted", counted(omitted, "more warning")));
     }
     let page = SavedPage {
         frame,
@@ -48,16 +43,21 @@ pub(crate) fn respond(
     render_mode.respond(&page.frame, &page, &page.as_main())
 }
 
+/// The warnings that `forms/warnings.html` shows.
+pub(crate) fn listed(warnings: &[String]) -> &[String] {
+    &warnings[..warnings.len().min(WARNINGS_MAX)]
+}
+
 /// The warnings of a response, preceded by one about the monitors that the change left unrouted.
 pub(crate) fn with_unrouted(
     warnings: impl IntoIterator<Item = String>,
     unrouted: Option<v1::Unheard>,
 ) -> Vec<String> {
     let unrouted = unrouted.map(|it| {
-        let listed = &it.names[..it.names.len().min(NAMES_MAX)];
-        let names = match (it.count as usize).saturating_sub(listed.len()) {
-            0 => listed.join(", "),
-            more => format!("{} and {more} more", listed.join(", ")),
+        let first = &it.names[..it.names.len().min(NAMES_MAX)];
+        let names = match (it.count as usize).saturating_sub(first.len()) {
+            0 => first.join(", "),
+            more => format!("{} and {more} more", first.join(", ")),
         };
         format!("no channel is notified about {names}; {}", it.remedy)
     });

@@ -279,6 +279,8 @@ struct BulkPage {
     notice: Option<Notice>,
     /// What deleting the monitors does to routes, silences, status pages and objectives.
     consequences: Vec<String>,
+    /// About the monitors that were already changed.
+    warnings: Vec<String>,
     edit_form: Option<settings::Form>,
 }
 
@@ -316,6 +318,7 @@ impl BulkPage {
             frame: Frame::new(pages, ctx, "overview", &title),
             query: OverviewQuery::parse(values.one("view")),
             notice: batch.outcome.notice(batch.action),
+            warnings: saved::grouped_advice(&batch.outcome.steps),
             edit_form: (batch.action == Action::Edit)
                 .then(|| settings::Form::new(ctx, &batch.pending, &values)),
             batch,

@@ -58,7 +58,7 @@ struct DetailPage {
     submit_label: String,
     /// Whether subscriptions are enabled without an SMTP server.
     lacks_smtp: bool,
-    waiting_emails: usize,
+    waiting_emails: u32,
     /// It outlives later successes. Empty if there is none.
     last_email_error: String,
     edit_form: EditForm,
@@ -132,12 +132,8 @@ pub(super) fn respond(
     let subscribers = ctx.resources().subscriber_count(one.page.id);
     let is_backdated = post_form.period.is_some();
     let has_smtp = api::channel::can_send_email(ctx);
-    let (waiting_emails, last_email_error) =
-        ctx.mailing_status(one.page.id)
-            .map_or_else(Default::default, |it| {
-                let remaining: usize = it.jobs.iter().map(|(_, remaining, _)| remaining).sum();
-                (remaining + it.confirmations, it.last_error)
-            });
+    let queue = api::mailing::queue(ctx, one.page.id).unwrap_or_default();
+    let remaining: u32 = queue.pending.iter().map(|it| it.remaining).sum();
     let sends_emails = one.page.subscriptions && !is_backdated;
     let submit_label = match sends_emails && has_smtp && subscribers > 0 {
         true => format!("Post and email {}", counted(subscribers, "subscriber")),
@@ -148,8 +144,8 @@ pub(super) fn respond(
         is_title_optional: post_form.selects_by_title() && !needs_title(&details, &one.posts),
         submit_label,
         lacks_smtp: sends_emails && !has_smtp,
-        waiting_emails,
-        last_email_error,
+        waiting_emails: remaining + queue.confirmations,
+        last_email_error: queue.last_error,
         frame,
         snippets: snippets(&row.url, &one.page),
         row,
