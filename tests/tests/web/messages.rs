@@ -17,7 +17,7 @@ fn retries_failed_tests_and_errors_are_accessible() {
     let up = Up::start(&Options::coordinator().smtp(&mail));
     let cli = up.cli();
     hook.behave(Behaviour::status(503));
-    mail.refuse(&[("user@example.com", "452 mailbox full")]);
+    mail.refuse(&[("vigilmon@example.com", "421 shutting down")]);
     ok(&cli, &format!("channel add pager --webhook {}", hook.url()));
     ok(&cli, "channel add primary --rotation pager");
     let ping = ok(&cli, "heartbeat add job --every 1h");
@@ -35,7 +35,7 @@ fn retries_failed_tests_and_errors_are_accessible() {
 
     for (path, text) in [
         ("/alerts/channels", "being retried"),
-        ("/publish/pages/acme", "Last email error"),
+        ("/publish/pages/acme", "1 email is waiting"),
     ] {
         wait::until_true_slow(text, WAIT_TIMEOUT, || {
             browser.open(&up.url(path));
