@@ -12,6 +12,6 @@ pub mod white_space;
 
 pub use evaluate::{CheckedResponse, Needed, Verdict, judge, judge_latency, needed};
 pub use json::{JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
-pub use label_pattern::{LabelPattern, LabelValue};
+pub use label_pattern::{LabelPattern, LabelPatternSet, LabelValue};
 pub use path_guard::Refused;
 pub use pattern::{InvalidPattern, PATTERN_MAX, Pattern};

@@ -23,7 +23,7 @@ pub struct LabelMatchers(Vec<Condition>);
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Condition {
     pub(super) matcher: Matcher,
-    pattern: Option<LabelPattern>,
+    pub(super) pattern: Option<LabelPattern>,
 }
 
 impl Condition {
@@ -42,7 +42,7 @@ impl Condition {
     }
 
     /// Whether it holds for this value of its label. `None` is a missing label.
-    pub(super) fn holds(&self, value: Option<&LabelValue<'_>>) -> bool {
+    fn holds(&self, value: Option<&LabelValue<'_>>) -> bool {
         let is_match = |value: &LabelValue<'_>| match &self.pattern {
             Some(pattern) => pattern.is_match(value),
             None => value.as_str() == self.matcher.value,

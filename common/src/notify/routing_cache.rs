@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use vigilmon_model::assertion::LabelValue;
+use vigilmon_model::assertion::{LabelPatternSet, LabelValue};
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::matcher::{Matcher, Operator};
 use vigilmon_model::monitor::Severity;
@@ -26,37 +26,59 @@ pub(super) struct RoutingCache<'a> {
 pub(super) struct Key {
     event: &'static str,
     severity: Severity,
-    labels: Vec<usize>,
+    labels: Vec<ValueClass>,
     named: Vec<usize>,
     notify: Vec<ChannelId>,
 }
 
-/// The distinct matchers of one label key, each with a number that is unique among all keys.
-#[derive(Default)]
+/// Values of one class have the same result for every matcher of their key.
+#[derive(Eq, Hash, PartialEq)]
+struct ValueClass {
+    key: usize,
+    /// The index of the literal that it equals.
+    literal: Option<usize>,
+    /// The indexes of the expressions that match it.
+    patterns: Vec<usize>,
+}
+
+/// The distinct matchers of one label key.
 struct KeyMatchers<'a> {
-    /// The equalities, by value.
-    equal: HashMap<&'a str, usize>,
-    /// The other matchers, each with its result for a missing label.
-    others: Vec<(usize, &'a Condition, bool)>,
-    /// The result of [`Self::distinguishing`] among `others`, by value.
+    number: usize,
+    /// An index for each value of `=` and `!=`.
+    literals: HashMap<&'a str, usize>,
+    /// `None` if all matchers are equalities.
+    patterns: Option<LabelPatternSet<'a>>,
+    /// The matches of `patterns`, by value.
     known: HashMap<String, Vec<usize>>,
 }
 
-impl KeyMatchers<'_> {
-    /// Adds the matchers whose result for `value` differs from that for a missing label.
-    fn distinguishing(&mut self, value: &str, numbers: &mut Vec<usize>) {
-        let value = LabelValue::new(value);
-        numbers.extend(self.equal.get(value.as_str()));
-        if let Some(known) = self.known.get(value.as_str()) {
-            numbers.extend(known);
-        } else if !self.others.is_empty() {
-            let others = self.others.iter();
-            let differing =
-                others.filter(|(_, it, if_missing)| it.holds(Some(&value)) != *if_missing);
-            let differing = Vec::from_iter(differing.map(|(number, ..)| *number));
-            numbers.extend(&differing);
-            self.known.insert(value.as_str().to_owned(), differing);
+impl<'a> KeyMatchers<'a> {
+    fn new(number: usize, conditions: &[&'a Condition]) -> Self {
+        let matchers = conditions.iter().map(|it| &it.matcher);
+        let literals = matchers.clone().filter(|it| !it.operator.is_regex());
+        let has_others = matchers.clone().any(|it| it.operator != Operator::Equal);
+        let patterns = conditions.iter().filter_map(|it| it.pattern.as_ref());
+        Self {
+            number,
+            literals: literals.map(|it| it.value.as_str()).zip(0..).collect(),
+            patterns: has_others.then(|| LabelPatternSet::new(patterns.collect())),
+            known: HashMap::new(),
         }
+    }
+
+    /// `None` if the value is equivalent to a missing label.
+    fn classify(&mut self, value: &str) -> Option<ValueClass> {
+        let value = LabelValue::new(value);
+        let literal = self.literals.get(value.as_str()).copied();
+        let patterns = self.patterns.as_ref().map(|set| {
+            let known = self.known.entry(value.as_str().to_owned());
+            known.or_insert_with(|| set.matches(&value)).clone()
+        });
+        (literal.is_some() || patterns.is_some()).then(|| ValueClass {
+            key: self.number,
+            literal,
+            patterns: patterns.unwrap_or_default(),
+        })
     }
 }
 
@@ -70,20 +92,17 @@ impl<'a> RoutingCache<'a> {
                 named.entry(name.as_str()).or_default().push(number);
             }
         }
-        let mut labels: HashMap<&str, KeyMatchers<'_>> = HashMap::new();
-        for (number, (matcher, condition)) in conditions.into_iter().enumerate() {
-            let of_key = labels.entry(&matcher.key).or_default();
-            if matcher.operator == Operator::Equal {
-                of_key.equal.insert(&matcher.value, number);
-            } else {
-                of_key
-                    .others
-                    .push((number, condition, condition.holds(None)));
-            }
-        }
+        let conditions = Vec::from_iter(conditions.into_values());
+        let by_key = conditions.chunk_by(|a, b| a.matcher.key == b.matcher.key);
+        let labels = by_key.enumerate().map(|(number, of_key)| {
+            (
+                of_key[0].matcher.key.as_str(),
+                KeyMatchers::new(number, of_key),
+            )
+        });
         Self {
             routing,
-            labels,
+            labels: labels.collect(),
             named,
             known: HashMap::new(),
         }
@@ -96,16 +115,13 @@ impl<'a> RoutingCache<'a> {
         event: &'static str,
         has_recipient: impl FnOnce(&Routing) -> bool,
     ) -> bool {
-        let mut labels = Vec::new();
-        for (key, value) in monitor.labels {
-            if let Some(matchers) = self.labels.get_mut(key.as_str()) {
-                matchers.distinguishing(value, &mut labels);
-            }
-        }
+        let labels = monitor.labels.iter();
+        let labels =
+            labels.filter_map(|(key, value)| self.labels.get_mut(key.as_str())?.classify(value));
         let key = Key {
             event,
             severity: monitor.severity,
-            labels,
+            labels: labels.collect(),
             named: self
                 .named
                 .get(monitor.name.as_str())

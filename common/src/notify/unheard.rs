@@ -483,6 +483,7 @@ mod tests {
             ("team!=shop", [true, false, true, true, true]),
             ("team=~shop.*", [false, true, true, false, false]),
             ("team!~.+", [false, false, false, true, true]),
+            ("team!=", [true, true, true, false, false]),
             ("team=", [false, false, false, true, false]),
         ] {
             let mut selective = route(1, &[1]);

@@ -5,30 +5,40 @@
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 
+use regex_syntax::hir::literal::{ExtractKind, Extractor};
 use regex_syntax::hir::{Hir, HirKind};
 
 use super::{InvalidPattern, Pattern};
 use crate::name::composed;
 
-/// Limits the product of the alternations in a sequence.
-const ALTERNATIVES_MAX: usize = 16;
+mod set;
 
-/// A Bloom filter of the pairs of adjacent bytes in a string.
-type Pairs = u128;
+pub use set::LabelPatternSet;
+
+/// Limits the clauses of an alternation, and the pairs at the boundary between two parts of a sequence.
+const EXPANSION_MAX: usize = 32;
+const FILTER_BITS: Pair = 1024;
+const FILTER_WORDS: usize = FILTER_BITS as usize / 64;
+
+/// The position of two adjacent bytes in the Bloom filter.
+type Pair = u16;
+/// Pairs of which a matching value has at least one.
+type Clause = Vec<Pair>;
 
 /// A compiled regular expression that is anchored at both ends.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct LabelPattern {
     pattern: Pattern,
-    /// A matching value has all pairs of at least one of these.
-    required: Vec<Pairs>,
+    /// The pairs of all clauses, in one allocation. The flag marks the last pair of a clause.
+    required: Vec<(Pair, bool)>,
 }
 
 /// A label's value, prepared for many comparisons.
 pub struct LabelValue<'a> {
     text: Cow<'a, str>,
-    pairs: OnceCell<Pairs>,
+    pairs: OnceCell<[u64; FILTER_WORDS]>,
 }
 
 impl<'a> LabelValue<'a> {
@@ -45,6 +55,16 @@ impl<'a> LabelValue<'a> {
     pub fn as_str(&self) -> &str {
         &self.text
     }
+
+    fn pairs(&self) -> &[u64; FILTER_WORDS] {
+        self.pairs.get_or_init(|| {
+            let mut words = [0; FILTER_WORDS];
+            for it in pairs(self.text.as_bytes()) {
+                words[usize::from(it / 64)] |= 1 << (it % 64);
+            }
+            words
+        })
+    }
 }
 
 impl LabelPattern {
@@ -58,7 +78,11 @@ impl LabelPattern {
         let syntax = regex_syntax::parse(text);
         let syntax = syntax.map_err(|error| InvalidPattern::syntax(text, &error.to_string()))?;
         let pattern = Pattern::compile(text, &format!("^(?:{text})$"))?;
-        let required = required(&syntax);
+        // Short clauses are the most likely to reject a value.
+        let clauses = BTreeSet::from_iter(clauses(&syntax).into_iter().map(|it| (it.len(), it)));
+        let flagged =
+            |(len, clause): (usize, Clause)| clause.into_iter().zip((1..).map(move |n| n == len));
+        let required = clauses.into_iter().flat_map(flagged).collect();
         Ok(Self { pattern, required })
     }
 
@@ -72,33 +96,74 @@ impl LabelPattern {
 
     #[must_use]
     pub fn is_match(&self, value: &LabelValue<'_>) -> bool {
-        let present = *value.pairs.get_or_init(|| pairs(value.text.as_bytes()));
-        self.required.iter().any(|it| it & !present == 0) && self.pattern.is_match(&value.text)
+        self.may_match(value) && self.pattern.is_match(&value.text)
+    }
+
+    fn may_match(&self, value: &LabelValue<'_>) -> bool {
+        let (words, mut is_met) = (value.pairs(), false);
+        self.required.iter().all(|&(pair, is_last)| {
+            is_met |= words[usize::from(pair / 64)] & (1 << (pair % 64)) != 0;
+            !is_last || std::mem::take(&mut is_met)
+        })
     }
 }
 
-fn pairs(bytes: &[u8]) -> Pairs {
-    // The multiplier gives each pair of digits its own bit.
-    let bit = |pair: &[u8]| (u32::from(pair[0]) * 11 + u32::from(pair[1])) % Pairs::BITS;
-    bytes.windows(2).fold(0, |all, pair| all | (1 << bit(pair)))
+fn pair(first: u8, second: u8) -> Pair {
+    // The multiplier gives each pair of digits, and each pair of lowercase letters, its own bit.
+    (Pair::from(first) * 31 + Pair::from(second)) % FILTER_BITS
 }
 
-/// The pairs that each alternative of an expression requires. The parser limits the nesting.
-fn required(syntax: &Hir) -> Vec<Pairs> {
+fn pairs(bytes: &[u8]) -> impl Iterator<Item = Pair> {
+    bytes.windows(2).map(|it| pair(it[0], it[1]))
+}
+
+/// Clauses that every match of an expression satisfies. The parser limits the nesting.
+fn clauses(syntax: &Hir) -> Vec<Clause> {
     match syntax.kind() {
-        HirKind::Literal(literal) => vec![pairs(&literal.0)],
-        HirKind::Capture(group) => required(&group.sub),
-        HirKind::Repetition(repeated) if repeated.min > 0 => required(&repeated.sub),
-        HirKind::Alternation(alternatives) => alternatives.iter().flat_map(required).collect(),
-        HirKind::Concat(parts) => parts.iter().map(required).fold(vec![0], |before, next| {
-            if before.len().min(next.len()) > 1 && before.len() * next.len() > ALTERNATIVES_MAX {
-                return before;
-            }
-            let product = before.iter().flat_map(|a| next.iter().map(move |b| a | b));
-            product.collect()
-        }),
-        HirKind::Empty | HirKind::Class(_) | HirKind::Look(_) | HirKind::Repetition(_) => vec![0],
+        HirKind::Literal(literal) => pairs(&literal.0).map(|it| vec![it]).collect(),
+        HirKind::Capture(group) => clauses(&group.sub),
+        HirKind::Repetition(repeated) if repeated.min > 0 => clauses(&repeated.sub),
+        HirKind::Alternation(alternatives) => {
+            // Each clause combines one of every alternative.
+            let each = Vec::from_iter(alternatives.iter().map(clauses));
+            let count = each.iter().map(Vec::len).max().unwrap_or_default();
+            let combined = (0..count.min(EXPANSION_MAX)).map_while(|n| {
+                let picked = each.iter().map(|it| it.iter().cycle().nth(n).cloned());
+                Some(picked.collect::<Option<Vec<_>>>()?.concat())
+            });
+            combined.collect()
+        }
+        HirKind::Concat(parts) => {
+            let boundaries = parts.windows(2).filter_map(|it| boundary(&it[0], &it[1]));
+            parts.iter().flat_map(clauses).chain(boundaries).collect()
+        }
+        HirKind::Empty | HirKind::Class(_) | HirKind::Look(_) | HirKind::Repetition(_) => {
+            Vec::new()
+        }
     }
+}
+
+/// The possible pairs where one part of a sequence ends and the next begins, if there are few.
+fn boundary(before: &Hir, after: &Hir) -> Option<Clause> {
+    let edge = |part, kind| -> Option<Vec<u8>> {
+        let edges = Extractor::new()
+            .kind(kind)
+            .limit_literal_len(1)
+            .extract(part);
+        let bytes = edges
+            .literals()?
+            .iter()
+            .map(|it| it.as_bytes().first().copied());
+        bytes.collect()
+    };
+    let (lasts, firsts) = (
+        edge(before, ExtractKind::Suffix)?,
+        edge(after, ExtractKind::Prefix)?,
+    );
+    let product = lasts
+        .iter()
+        .flat_map(|&a| firsts.iter().map(move |&b| pair(a, b)));
+    (lasts.len() * firsts.len() <= EXPANSION_MAX).then(|| product.collect())
 }
 
 #[cfg(test)]
@@ -125,22 +190,32 @@ mod tests {
     }
 
     #[test]
-    fn the_filter_rejects_a_value_without_the_literal_text() {
-        let pattern = LabelPattern::parse(".*(shop|web)-17.*").unwrap();
-        let present = pairs(b"eu-shop-71");
-        assert!(pattern.required.iter().all(|it| it & !present != 0));
+    fn the_filter_rejects_a_value_without_the_required_text() {
+        for text in [
+            ".*(shop|web)-17.*",
+            "shop-17|web-17",
+            "(?i)shoe",
+            ".*[1x][7y].*",
+        ] {
+            let pattern = LabelPattern::parse(text).unwrap();
+            assert!(!pattern.may_match(&LabelValue::new("eu-shop-71")), "{text}");
+        }
     }
 
     proptest! {
         #[test]
-        fn the_filter_never_rejects_a_match(
-            text in r"(\(\?i\))?(ab|ba|a|\||\.\*|(\(ab\|bb\|\)|\(ba\)|\(aa\|ab\|b\.\)|\[ab\]|b)[?*+]?){0,5}",
-            values in prop::collection::vec("[abA]{0,6}", 50),
+        fn neither_the_filter_nor_the_index_rejects_a_match(
+            texts in prop::collection::vec(
+                r"(\(\?i\))?(ab|ba|a|\||\.\*|\\b|(\(ab\|bb\|\)|\(ba\)|\(aa\|ab\|b\.\)|\[ab\]|\[aé\]|b)[?*+]?){0,5}",
+                3,
+            ),
+            values in prop::collection::vec("[abAé]{0,6}", 50),
         ) {
-            let pattern = LabelPattern::parse(&text).unwrap();
+            let patterns = Vec::from_iter(texts.iter().map(|it| LabelPattern::parse(it).unwrap()));
+            let set = LabelPatternSet::new(patterns.iter().collect());
             for value in &values {
-                let expected = pattern.pattern.is_match(value);
-                prop_assert_eq!(pattern.is_match(&LabelValue::new(value)), expected, "{}", value);
+                let expected = Vec::from_iter((0..3).filter(|&n| patterns[n].pattern.is_match(value)));
+                prop_assert_eq!(set.matches(&LabelValue::new(value)), expected, "{}", value);
             }
         }
     }
