@@ -287,25 +287,6 @@ impl State {
             false => drop(self.project_ping_keys.insert(key.project, key)),
         }
     }
-
-    /// Fills in the open incident of each monitor's and heartbeat's decision state.
-    ///
-    /// # Errors
-    /// A decision state refers to an incident that is not stored.
-    pub(super) fn attach_open_incidents(&mut self, store: &'static str) -> Result<(), StoreError> {
-        let monitors = self.durables.iter_mut();
-        let monitors = monitors.map(|(id, durable)| (id, &mut durable.incidents.open));
-        let heartbeats = self.heartbeat_durables.iter_mut();
-        let heartbeats = heartbeats.map(|(id, durable)| (id, &mut durable.incidents.open));
-        for (monitor, open) in monitors.chain(heartbeats) {
-            let Some(open) = open else { continue };
-            let stored = self.incidents.get(&open.id);
-            *open = stored
-                .cloned()
-                .ok_or_else(|| missing_incident_error(store, *monitor, open.id))?;
-        }
-        Ok(())
-    }
 }
 
 /// The error for an open incident that is missing from the store.

@@ -1,5 +1,4 @@
-//! The persistent state store. One thread numbers the commits and writes them to a storage engine
-//! in groups.
+//! The state store. One owner numbers the commits and writes them to a storage engine in groups.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,7 +14,7 @@ use super::record::state::{
 };
 use super::record::{RECORDS_PER_PACK, Seal};
 use super::{
-    Change, CommitNo, Entry, Health, Loaded, PendingRecord, State, StateStore, StoreError,
+    Change, CommitNo, Entry, Health, Loaded, PendingRecord, Plain, State, StateStore, StoreError,
 };
 
 /// An ordered key-value map, implemented by each storage engine. All calls block.
@@ -42,7 +41,7 @@ pub(super) trait Tree: Send {
     }
 }
 
-/// The state store on sled or PostgreSQL.
+/// The state store on sled, on PostgreSQL or in memory.
 pub struct DiskState {
     owner: Owner<Writer>,
     seal: Arc<dyn Seal>,
@@ -83,6 +82,17 @@ impl DiskState {
         })
     }
 
+    /// Opens the store on a tree without commits. See [`Owner::inline`].
+    pub(super) fn inline(tree: Box<dyn Tree>) -> Self {
+        let writer = Writer::new(tree, CommitNo(0));
+        Self {
+            seal: Arc::new(Plain),
+            syncs: writer.tree.syncs(),
+            committed: Arc::clone(&writer.committed),
+            owner: Owner::inline("state", writer),
+        }
+    }
+
     /// All entries, including pending history records.
     pub(super) async fn records(&self) -> Result<Vec<Entry>, StoreError> {
         self.owner.request(Request::Load).await
@@ -114,7 +124,10 @@ impl StateStore for DiskState {
         let entries = self.owner.request(Request::Load).await?;
         let seal = Arc::clone(&self.seal);
         let read = move || Loaded::read(entries, &*seal);
-        let state = tokio::task::spawn_blocking(read).await;
+        let state = match self.owner.is_inline() {
+            true => Ok(read()),
+            false => tokio::task::spawn_blocking(read).await,
+        };
         let state = state.map_err(|e| self.owner.failure().record(Cause::new(e)))??;
         let missing = || Cause::new("its records are missing");
         state.ok_or_else(|| self.owner.failure().record(missing()))

@@ -1,22 +1,25 @@
-//! In-memory stores for tests and the simulator. They are also the reference model against which
-//! the persistent stores are tested.
+//! In-memory stores for tests and the simulator. The state store is the production one, on a map.
 
 mod history;
 mod pings;
-mod state;
+mod tree;
 
 use std::sync::Arc;
 
 use vigilmon_common::id::Epoch;
 
-use super::Stores;
+use self::tree::MemoryTree;
+use super::record::state::first_write;
+use super::{DiskState, Stores};
 
 pub use history::MemoryHistory;
-pub use state::MemoryState;
 
 /// Creates empty state and history stores.
 #[must_use]
 pub fn stores(epoch: Epoch) -> Stores {
-    let state = Arc::new(MemoryState::new(epoch));
+    // The epoch is not written by a commit, because the simulator derives delays from commit numbers.
+    let mut tree = MemoryTree::default();
+    tree.apply(first_write(epoch));
+    let state = Arc::new(DiskState::inline(Box::new(tree)));
     Stores::new(state, Arc::new(MemoryHistory::default()))
 }

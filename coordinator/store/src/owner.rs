@@ -3,12 +3,14 @@
 //! Requests that arrive while the disk is busy wait in a bounded queue and form the next group,
 //! which shares one write and one `fsync`. A panic in the engine fails the store. The thread exits
 //! when the store is closed or its last handle is dropped.
+//!
+//! The in-memory stores have no thread. See [`Owner::inline`].
 
 use std::any::Any;
 use std::cell::Cell;
 use std::panic::{self, AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::{Arc, Mutex, Once, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use std::thread::JoinHandle;
 
 use tokio::sync::{mpsc, oneshot};
@@ -21,7 +23,7 @@ const QUEUE_MAX: usize = 1024;
 /// The maximum number of requests in a group.
 const GROUP_MAX: usize = 512;
 
-/// A storage engine driven by an owner thread.
+/// A storage engine driven by an [`Owner`].
 pub(super) trait Engine: Send + 'static {
     type Request: Send + 'static;
 
@@ -58,11 +60,19 @@ enum Message<R> {
     Close(oneshot::Sender<Result<(), StoreError>>),
 }
 
-/// The handle of an owner thread.
+/// Serializes the access to an engine.
 pub(super) struct Owner<E: Engine> {
-    queue: mpsc::Sender<Message<E::Request>>,
-    thread: Mutex<Option<JoinHandle<()>>>,
+    mode: Mode<E>,
     failure: Failure,
+}
+
+enum Mode<E: Engine> {
+    Threaded {
+        queue: mpsc::Sender<Message<E::Request>>,
+        thread: Mutex<Option<JoinHandle<()>>>,
+    },
+    /// `None` once the store is closed.
+    Inline(Mutex<Option<E>>),
 }
 
 /// Records a store's first failure, with the store's name and location.
@@ -146,11 +156,27 @@ impl<E: Engine> Owner<E> {
         let thread = std::thread::Builder::new()
             .name(name.to_owned())
             .spawn(move || run(engine, requests, &thread_failure))?;
+        let thread = Mutex::new(Some(thread));
         Ok(Self {
-            queue,
-            thread: Mutex::new(Some(thread)),
+            mode: Mode::Threaded { queue, thread },
             failure,
         })
+    }
+
+    /// An owner that serves each request as a group of one, on the caller's task.
+    ///
+    /// It never yields, because the simulator needs a paused clock and a fixed order of events. It
+    /// does not use [`catch_panic`], because the simulator detects panics with the panic hook.
+    pub(super) fn inline(store: &'static str, engine: E) -> Self {
+        Self {
+            mode: Mode::Inline(Mutex::new(Some(engine))),
+            failure: Failure::in_directory(store, Path::new("memory")),
+        }
+    }
+
+    /// Whether the store must also do its other blocking work on the caller's task.
+    pub(super) fn is_inline(&self) -> bool {
+        matches!(self.mode, Mode::Inline(_))
     }
 
     /// Sends a request to the engine and waits for the reply.
@@ -159,13 +185,24 @@ impl<E: Engine> Owner<E> {
         request: impl FnOnce(Reply<T>) -> E::Request,
     ) -> Result<T, StoreError> {
         self.failure.health.check()?;
-        let (reply, response) = oneshot::channel();
-        let request = Message::Request(request(Reply(Some(reply))));
-        let sent = self.queue.send(request).await;
-        sent.map_err(|_| self.failure.closed())?;
-        response
-            .await
-            .unwrap_or_else(|_| Err(self.failure.closed()))
+        let (reply, mut response) = oneshot::channel();
+        let request = request(Reply(Some(reply)));
+        let response = match &self.mode {
+            Mode::Threaded { queue, .. } => {
+                let sent = queue.send(Message::Request(request)).await;
+                sent.map_err(|_| self.failure.closed())?;
+                response.await.ok()
+            }
+            Mode::Inline(engine) => {
+                if let Some(engine) = lock(engine).as_mut() {
+                    let served = engine.serve(&mut [request]);
+                    served.map_err(|cause| self.failure.record(cause))?;
+                }
+                // Awaiting the reply would yield once the task has used up its budget.
+                response.try_recv().ok()
+            }
+        };
+        response.unwrap_or_else(|| Err(self.failure.closed()))
     }
 
     pub(super) fn failure(&self) -> &Failure {
@@ -174,24 +211,34 @@ impl<E: Engine> Owner<E> {
 
     /// Handles the queued requests, closes the engine and joins the thread.
     pub(super) async fn close(&self) -> Result<(), StoreError> {
+        let (queue, thread) = match &self.mode {
+            Mode::Threaded { queue, thread } => (queue, thread),
+            Mode::Inline(engine) => {
+                let Some(mut engine) = lock(engine).take() else {
+                    return Ok(());
+                };
+                engine.close().map_err(|cause| self.failure.record(cause))?;
+                return self.failure.health.check();
+            }
+        };
         let (reply, response) = oneshot::channel();
-        if self.queue.send(Message::Close(reply)).await.is_err() {
+        if queue.send(Message::Close(reply)).await.is_err() {
             return Ok(());
         }
         let closed = response
             .await
             .unwrap_or_else(|_| Err(self.failure.closed()));
-        let thread = self
-            .thread
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let thread = lock(thread).take();
         if let Some(thread) = thread {
             // The thread has replied and is about to exit.
             let _ = tokio::task::spawn_blocking(move || thread.join()).await;
         }
         closed
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn run<E: Engine>(engine: E, mut requests: mpsc::Receiver<Message<E::Request>>, failure: &Failure) {

@@ -83,16 +83,6 @@ impl Accounts {
         }
     }
 
-    /// The changes that rebuild these records from nothing.
-    pub fn into_changes(self) -> impl Iterator<Item = AccountChange> {
-        let accounts = self.accounts.into_values().map(Arc::unwrap_or_clone);
-        accounts
-            .map(|account| AccountChange::PutAccount(account.into()))
-            .chain(self.members.into_values().map(AccountChange::PutMember))
-            .chain(self.sessions.into_values().map(AccountChange::PutSession))
-            .chain(self.links.into_values().map(AccountChange::PutLink))
-    }
-
     /// All accounts, sorted by address.
     pub fn all(&self) -> impl Iterator<Item = &Arc<Account>> {
         self.all_after("")
