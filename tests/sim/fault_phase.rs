@@ -8,9 +8,9 @@ use vigilmon_common::fleet::unjudged::outages::monitors_of;
 use vigilmon_common::heartbeat::{Method, Signal};
 use vigilmon_common::incident::Subject;
 use vigilmon_engine::engine::{Actor, PingRequest};
-use vigilmon_store::memory::MemoryHistory;
+use vigilmon_store::memory;
 
-use crate::coordinator::{Coordinator, configured_stores};
+use crate::coordinator::{Coordinator, STORE_EPOCH, configured_stores};
 use crate::faults::{Fault, KillPoint, Kind};
 use crate::mutants::Defect;
 use crate::oracle::watch_deadlines;
@@ -47,7 +47,7 @@ pub(crate) async fn run(sim: &Arc<Sim>) -> vigilmon_store::Stores {
         }
         coordinator.kill().await;
         if sim.has(Defect::HistoryNotSynced) {
-            stores.history = Arc::new(MemoryHistory::default());
+            stores.history = memory::stores(STORE_EPOCH).history;
         }
         sleep(secs(1).max(fault.until - fault.at)).await;
         coordinator = Coordinator::start(sim, &stores).await;

@@ -153,12 +153,12 @@ impl Export {
         now: Time,
         pings_until: Option<Time>,
     ) -> Result<Self, StoreError> {
-        let tables = stores.history.persistent().map(|it| it.backup_tables());
+        let tables = stores.history.backup_tables()?;
         let version = format!("{}, data format {format}", env!("CARGO_PKG_VERSION"));
         Ok(Self {
             writer: Some(write_state(Vec::new(), &version, format, now, pings_until)),
             state: entries.into_iter(),
-            tables: tables.transpose()?.unwrap_or_default().into(),
+            tables: tables.into(),
             from: Vec::new(),
             stores,
         })
@@ -174,10 +174,10 @@ impl Export {
             }
         }
         while let Some(&table) = self.tables.front()
-            && let Some(history) = self.stores.history.persistent()
             && let Some(writer) = &mut self.writer
         {
-            let page = history.page(table, std::mem::take(&mut self.from)).await?;
+            let from = std::mem::take(&mut self.from);
+            let page = self.stores.history.page(table, from).await?;
             let Some((last, _)) = page.last() else {
                 self.tables.pop_front();
                 continue;

@@ -1,4 +1,4 @@
-//! The persistent history store, on fjall or PostgreSQL tables.
+//! The history store, on tables in fjall, PostgreSQL or memory.
 //!
 //! # Results
 //!
@@ -42,7 +42,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use vigilmon_common::heartbeat::Ping;
 use vigilmon_common::id::{ChannelId, Epoch, MonitorId, ProjectId};
@@ -62,8 +61,8 @@ use super::tables::{Put, Table, Tables};
 use super::undo::{ChangeQuery, ChangeRecord, ChangeRetention};
 use super::{
     AssignmentSpan, AuditEntry, Chunk, CommitNo, DeliveryPlace, DeliveryRecord, EventRecord,
-    Health, HistoryNo, HistoryRecord, HistoryStore, IncidentQuery, PendingId, RegionResult,
-    ResultQuery, StoreError, StoredPing,
+    Health, HistoryNo, HistoryRecord, IncidentQuery, PendingId, RegionResult, ResultQuery,
+    StoreError, StoredPing,
 };
 
 /// The metadata key for the number of the last sealed group.
@@ -73,8 +72,8 @@ const WITNESS: &[u8] = b"witness";
 /// How long closing waits for the write buffers to be flushed.
 const CLOSE_FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The history store on fjall or PostgreSQL.
-pub struct DiskHistory {
+/// Past results and events: large, append-only, and subject to retention.
+pub struct HistoryStore {
     owner: Owner<Writer>,
     /// Taken when the store is closed.
     tables: Mutex<Option<Arc<dyn Tables>>>,
@@ -128,7 +127,7 @@ impl Witness {
     }
 }
 
-impl DiskHistory {
+impl HistoryStore {
     pub(super) fn create(dir: &Path) -> Result<(), Cause> {
         FjallTables::open(dir)?.write(Vec::new(), true)
     }
@@ -140,33 +139,30 @@ impl DiskHistory {
         witness: Option<Witness>,
         failure: Failure,
     ) -> Result<Self, Cause> {
-        catch_panic(|| marks::backfill(&*tables))?;
-        let newest = catch_panic(|| newest(&*tables))?;
-        catch_panic(|| summaries::initialize(&*tables))?;
-        let last = Arc::new(AtomicU64::new(newest.0));
-        let groups = catch_panic(|| pings::Groups::load(&*tables))?;
-        let last_ping = Arc::new(AtomicU64::new(groups.last()));
-        let syncs = Arc::<AtomicU64>::default();
-        let index = LogIndex::default();
-        index.remove_through(catch_panic(|| seal::sealed(&*tables))?);
-        let writer = Writer {
-            tables: Arc::clone(&tables),
-            index: index.clone(),
-            last: Arc::clone(&last),
-            groups,
-            last_ping: Arc::clone(&last_ping),
-            syncs: Arc::clone(&syncs),
-            witness,
-        };
-        let owner = Owner::start("history-store", writer, failure)?;
+        let writer = catch_panic(|| Writer::open(Arc::clone(&tables), witness))?;
+        Self::with_writer(writer, |writer| {
+            Ok(Owner::start("history-store", writer, failure)?)
+        })
+    }
+
+    /// Opens the store without a thread. See [`Owner::inline`].
+    pub(super) fn inline(tables: Arc<dyn Tables>) -> Result<Self, Cause> {
+        let writer = Writer::open(tables, None)?;
+        Self::with_writer(writer, |writer| Ok(Owner::inline("history", writer)))
+    }
+
+    fn with_writer(
+        writer: Writer,
+        start: impl FnOnce(Writer) -> Result<Owner<Writer>, Cause>,
+    ) -> Result<Self, Cause> {
         Ok(Self {
-            owner,
-            tables: Mutex::new(Some(tables)),
+            tables: Mutex::new(Some(Arc::clone(&writer.tables))),
             sealing: Arc::default(),
-            index,
-            last,
-            last_ping,
-            syncs,
+            index: writer.index.clone(),
+            last: Arc::clone(&writer.last),
+            last_ping: Arc::clone(&writer.last_ping),
+            syncs: Arc::clone(&writer.syncs),
+            owner: start(writer)?,
         })
     }
 
@@ -249,7 +245,7 @@ impl DiskHistory {
         &self,
         work: impl FnOnce(&dyn Tables) -> Result<T, Cause> + Send + 'static,
     ) -> Result<T, StoreError> {
-        let done = unblock(self.tables()?, work).await;
+        let done = self.unblock(self.tables()?, work).await;
         done.map_err(|cause| self.owner.failure().record(cause))
     }
 
@@ -258,66 +254,71 @@ impl DiskHistory {
         &self,
         work: impl FnOnce(&dyn Tables) -> Result<T, Cause> + Send + 'static,
     ) -> Result<T, StoreError> {
-        let done = unblock(self.tables()?, work).await;
+        let done = self.unblock(self.tables()?, work).await;
         done.map_err(|cause| self.owner.failure().of_query(cause))
     }
-}
 
-/// Runs `work` on the blocking thread pool.
-async fn unblock<T: Send + 'static>(
-    tables: Arc<dyn Tables>,
-    work: impl FnOnce(&dyn Tables) -> Result<T, Cause> + Send + 'static,
-) -> Result<T, Cause> {
-    let done = tokio::task::spawn_blocking(move || catch_panic(|| work(&*tables))).await;
-    done.unwrap_or_else(|error| Err(Cause::new(error)))
-}
+    /// Runs `work` on the blocking thread pool, unless the store is inline.
+    async fn unblock<T: Send + 'static>(
+        &self,
+        tables: Arc<dyn Tables>,
+        work: impl FnOnce(&dyn Tables) -> Result<T, Cause> + Send + 'static,
+    ) -> Result<T, Cause> {
+        if self.owner.is_inline() {
+            return work(&*tables);
+        }
+        let done = tokio::task::spawn_blocking(move || catch_panic(|| work(&*tables))).await;
+        done.unwrap_or_else(|error| Err(Cause::new(error)))
+    }
 
-/// The number of the newest group, in the log or sealed.
-fn newest(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
-    let logged = tables.last_key(Table::Log)?;
-    let logged = logged
-        .and_then(|key| key::chunk_no(&key))
-        .unwrap_or_default();
-    Ok(logged.max(seal::sealed(tables)?))
-}
-
-#[async_trait]
-impl HistoryStore for DiskHistory {
-    async fn append(&self, results: &[RegionResult]) -> Result<HistoryNo, StoreError> {
+    /// Stores a group of results. Durable on return. Duplicates are harmless.
+    pub async fn append(&self, results: &[RegionResult]) -> Result<HistoryNo, StoreError> {
         self.append_chunk(results, |results| results::encode(results.iter()))
             .await
     }
 
-    async fn append_back_filled(&self, results: &[RegionResult]) -> Result<HistoryNo, StoreError> {
+    /// Stores a group of backfilled results. Durable on return. The group is marked so that replay
+    /// does not treat its results as live.
+    pub async fn append_back_filled(
+        &self,
+        results: &[RegionResult],
+    ) -> Result<HistoryNo, StoreError> {
         self.append_chunk(results, |results| {
             results::encode_back_filled(results.iter())
         })
         .await
     }
 
-    async fn record(&self, records: Vec<HistoryRecord>) -> Result<(), StoreError> {
+    /// Stores records. Durable on return, and idempotent.
+    pub async fn record(&self, records: Vec<HistoryRecord>) -> Result<(), StoreError> {
         let puts = records.iter().flat_map(puts_of).collect();
         self.owner
             .request(|reply| Request::Record(puts, reply))
             .await
     }
 
-    fn last(&self) -> HistoryNo {
+    /// The number of the newest group of results; 0 before the first.
+    #[must_use]
+    pub fn last(&self) -> HistoryNo {
         HistoryNo(self.last.load(Ordering::Acquire))
     }
 
-    async fn replay(&self, after: HistoryNo, limit: usize) -> Result<Vec<Chunk>, StoreError> {
+    /// Up to `limit` result groups numbered above `after`, in order, for replay at startup.
+    /// Excludes the groups that [`Self::seal`] has compacted.
+    pub async fn replay(&self, after: HistoryNo, limit: usize) -> Result<Vec<Chunk>, StoreError> {
         self.run(move |tables| read::replay(tables, after, limit))
             .await
     }
 
-    async fn results(&self, query: &ResultQuery) -> Result<Vec<RegionResult>, StoreError> {
+    /// A monitor's results, newest first, deduplicated by natural key.
+    pub async fn results(&self, query: &ResultQuery) -> Result<Vec<RegionResult>, StoreError> {
         let (index, query) = (self.index.clone(), query.clone());
         self.query(move |tables| read::results(tables, &index, &query))
             .await
     }
 
-    async fn recorded_results(
+    /// A monitor's results that started in a period, in any order, deduplicated by natural key.
+    pub async fn recorded_results(
         &self,
         monitor: MonitorId,
         period: Span,
@@ -327,12 +328,14 @@ impl HistoryStore for DiskHistory {
             .await
     }
 
-    async fn incidents(&self, query: IncidentQuery) -> Result<Vec<Incident>, StoreError> {
+    /// The archived incidents that match a query, newest first.
+    pub async fn incidents(&self, query: IncidentQuery) -> Result<Vec<Incident>, StoreError> {
         self.query(move |tables| read::incidents(tables, &query))
             .await
     }
 
-    async fn audit(
+    /// [`Self::audit_in`] the `default` project.
+    pub async fn audit(
         &self,
         before: (Time, PendingId),
         limit: usize,
@@ -340,7 +343,8 @@ impl HistoryStore for DiskHistory {
         self.audit_in(ProjectId::DEFAULT, before, limit).await
     }
 
-    async fn audit_in(
+    /// A project's audit entries before a position, newest first.
+    pub async fn audit_in(
         &self,
         project: ProjectId,
         before: (Time, PendingId),
@@ -350,7 +354,8 @@ impl HistoryStore for DiskHistory {
             .await
     }
 
-    async fn deliveries(
+    /// Deliveries of a channel that come before `before`, newest first.
+    pub async fn deliveries(
         &self,
         channel: ChannelId,
         before: DeliveryPlace,
@@ -360,7 +365,8 @@ impl HistoryStore for DiskHistory {
             .await
     }
 
-    async fn spans(
+    /// A monitor's assignment spans that overlap `from..to`, oldest first.
+    pub async fn spans(
         &self,
         monitor: MonitorId,
         from: Time,
@@ -370,21 +376,31 @@ impl HistoryStore for DiskHistory {
             .await
     }
 
-    async fn events(&self, after: PendingId, limit: usize) -> Result<Vec<EventRecord>, StoreError> {
+    /// The events after a cursor, oldest first.
+    pub async fn events(
+        &self,
+        after: PendingId,
+        limit: usize,
+    ) -> Result<Vec<EventRecord>, StoreError> {
         self.query(move |tables| events::after(tables, after, limit))
             .await
     }
 
-    async fn events_dropped(&self) -> Result<PendingId, StoreError> {
+    /// [`Self::events_dropped_in`] the `default` project.
+    pub async fn events_dropped(&self) -> Result<PendingId, StoreError> {
         self.events_dropped_in(ProjectId::DEFAULT).await
     }
 
-    async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {
+    /// The cursor of a project's newest expired event.
+    pub async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {
         self.query(move |tables| events::dropped(tables, project))
             .await
     }
 
-    async fn append_pings(
+    /// Appends pings to the replay log and to their heartbeats' recent pings, and deletes the
+    /// bodies in `drop_bodies`. Sequence numbers must be ascending and above [`Self::last_ping`].
+    /// Durable on return.
+    pub async fn append_pings(
         &self,
         pings: Vec<StoredPing>,
         drop_bodies: Vec<u64>,
@@ -395,31 +411,44 @@ impl HistoryStore for DiskHistory {
             .await
     }
 
-    fn last_ping(&self) -> u64 {
+    /// The number of the newest ping that was stored; 0 before the first.
+    #[must_use]
+    pub fn last_ping(&self) -> u64 {
         self.last_ping.load(Ordering::Acquire)
     }
 
-    async fn replay_pings(&self, after: u64, limit: usize) -> Result<Vec<Ping>, StoreError> {
+    /// Up to `limit` logged pings numbered above `after`, in order, for replay at startup. May
+    /// include pings of removed heartbeats.
+    pub async fn replay_pings(&self, after: u64, limit: usize) -> Result<Vec<Ping>, StoreError> {
         self.run(move |tables| pings::replay(tables, after, limit))
             .await
     }
 
-    async fn pings(&self, heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, StoreError> {
+    /// Up to `limit` of a heartbeat's retained pings, newest first.
+    pub async fn pings(&self, heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, StoreError> {
         self.query(move |tables| pings::recent(tables, heartbeat, limit))
             .await
     }
 
-    async fn ping_body(&self, seq: u64) -> Result<Option<Bytes>, StoreError> {
+    /// The retained part of a ping's body.
+    pub async fn ping_body(&self, seq: u64) -> Result<Option<Bytes>, StoreError> {
         self.query(move |tables| pings::body(tables, seq)).await
     }
 
-    async fn forget_pings(&self, up_to: u64) -> Result<(), StoreError> {
+    /// Deletes the log groups with no ping above `up_to`, except the newest group, which preserves
+    /// the sequence number. Each heartbeat's recent pings remain.
+    pub async fn forget_pings(&self, up_to: u64) -> Result<(), StoreError> {
         self.owner
             .request(|reply| Request::ForgetPings(up_to, reply))
             .await
     }
 
-    async fn remove_pings(&self, heartbeat: MonitorId, bodies: Vec<u64>) -> Result<(), StoreError> {
+    /// Deletes a heartbeat's recent pings and the listed bodies. Does not change the log.
+    pub async fn remove_pings(
+        &self,
+        heartbeat: MonitorId,
+        bodies: Vec<u64>,
+    ) -> Result<(), StoreError> {
         let puts = self.run(move |tables| pings::removal_puts(tables, heartbeat, bodies));
         let puts = puts.await?;
         self.owner
@@ -427,23 +456,32 @@ impl HistoryStore for DiskHistory {
             .await
     }
 
-    async fn mark(&self, marks: &[Mark]) -> Result<(), StoreError> {
+    /// Stores marks, the periods from which uptime is calculated. Durable on return, and
+    /// idempotent.
+    pub async fn mark(&self, marks: &[Mark]) -> Result<(), StoreError> {
         let puts = marks.iter().flat_map(marks::puts).collect();
         self.owner
             .request(|reply| Request::Record(puts, reply))
             .await
     }
 
-    async fn marks(&self, since: Time) -> Result<Vec<Mark>, StoreError> {
+    /// All marks that did not end before `since`, including the outages of archived incidents. May
+    /// also return marks from the preceding hour.
+    pub async fn marks(&self, since: Time) -> Result<Vec<Mark>, StoreError> {
         self.query(move |tables| marks::since(tables, since)).await
     }
 
-    async fn drop_marks_before(&self, time: Time) -> Result<(), StoreError> {
+    /// Drops marks that ended before a time.
+    pub async fn drop_marks_before(&self, time: Time) -> Result<(), StoreError> {
         self.run(move |tables| marks::drop_before(tables, time))
             .await
     }
 
-    async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError> {
+    /// Compacts the result log into per-monitor blocks, so that reading one monitor does not scan
+    /// all results. Covers the groups up to `applied` that are older than [`crate::SEAL_AGE`], and
+    /// returns the number of results. It also merges the blocks of finished hours. Call it every few
+    /// minutes: a longer interval writes less, but leaves more groups for readers to scan.
+    pub async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError> {
         let (sealing, index) = (Arc::clone(&self.sealing), self.index.clone());
         self.run(move |tables| {
             let _guard = sealing.lock().unwrap_or_else(PoisonError::into_inner);
@@ -455,7 +493,9 @@ impl HistoryStore for DiskHistory {
         .await
     }
 
-    async fn summarise(&self, now: Time) -> Result<bool, StoreError> {
+    /// Summarizes a small batch of compacted hours that ended at least [`crate::SUMMARY_AGE`] ago
+    /// and whose summary is missing or stale. Returns whether more work may remain.
+    pub async fn summarise(&self, now: Time) -> Result<bool, StoreError> {
         let sealing = Arc::clone(&self.sealing);
         self.run(move |tables| {
             let _guard = sealing.lock().unwrap_or_else(PoisonError::into_inner);
@@ -464,7 +504,8 @@ impl HistoryStore for DiskHistory {
         .await
     }
 
-    async fn response_times(
+    /// A monitor's response times for each step of a span. Steps without results are omitted.
+    pub async fn response_times(
         &self,
         monitor: MonitorId,
         span: SteppedSpan,
@@ -474,12 +515,15 @@ impl HistoryStore for DiskHistory {
             .await
     }
 
-    async fn drop_summaries_before(&self, time: Time) -> Result<(), StoreError> {
+    /// Drops the summaries of all months that ended before `time`.
+    pub async fn drop_summaries_before(&self, time: Time) -> Result<(), StoreError> {
         self.run(move |tables| summaries::drop_summaries(tables, time))
             .await
     }
 
-    async fn drop_before(&self, time: Time) -> Result<(), StoreError> {
+    /// Deletes the results of all summarized days that ended before `time`, and the events before
+    /// `time`.
+    pub async fn drop_before(&self, time: Time) -> Result<(), StoreError> {
         let sealing = Arc::clone(&self.sealing);
         self.run(move |tables| {
             let _guard = sealing.lock().unwrap_or_else(PoisonError::into_inner);
@@ -489,12 +533,14 @@ impl HistoryStore for DiskHistory {
         .await
     }
 
-    async fn changes(&self, query: ChangeQuery) -> Result<Vec<ChangeRecord>, StoreError> {
+    /// The changes that a query selects, newest first.
+    pub async fn changes(&self, query: ChangeQuery) -> Result<Vec<ChangeRecord>, StoreError> {
         self.query(move |tables| changes::read(tables, &query))
             .await
     }
 
-    async fn expire_changes(
+    /// Deletes the changes that `retention` does not keep, of one project or of all.
+    pub async fn expire_changes(
         &self,
         retention: ChangeRetention,
         only: Option<ProjectId>,
@@ -503,29 +549,39 @@ impl HistoryStore for DiskHistory {
             .await
     }
 
-    fn persistent(&self) -> Option<&DiskHistory> {
-        Some(self)
-    }
-
-    async fn size(&self) -> Result<u64, StoreError> {
+    /// Bytes on disk.
+    pub async fn size(&self) -> Result<u64, StoreError> {
         self.run(|tables| tables.size()).await
     }
 
-    fn health(&self) -> &Health {
+    #[must_use]
+    pub fn health(&self) -> &Health {
         self.owner.failure().health()
     }
 
-    async fn close(&self) -> Result<(), StoreError> {
+    /// Flushes the store and stops its threads. Later calls fail.
+    pub async fn close(&self) -> Result<(), StoreError> {
         let closed = self.owner.close().await;
         let tables = self
             .tables
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take();
-        // Dropping the last handle flushes and waits for background work.
-        let _ = tokio::task::spawn_blocking(move || drop(tables)).await;
+        if !self.owner.is_inline() {
+            // Dropping the last handle flushes and waits for background work.
+            let _ = tokio::task::spawn_blocking(move || drop(tables)).await;
+        }
         closed
     }
+}
+
+/// The number of the newest group, in the log or sealed.
+fn newest(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
+    let logged = tables.last_key(Table::Log)?;
+    let logged = logged
+        .and_then(|key| key::chunk_no(&key))
+        .unwrap_or_default();
+    Ok(logged.max(seal::sealed(tables)?))
 }
 
 fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
@@ -569,6 +625,27 @@ fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
             puts.extend(marks::incident_puts(i));
             puts
         }
+    }
+}
+
+impl Writer {
+    /// Upgrades the tables of older formats, and reads where the logs end.
+    fn open(tables: Arc<dyn Tables>, witness: Option<Witness>) -> Result<Self, Cause> {
+        marks::backfill(&*tables)?;
+        let newest = newest(&*tables)?;
+        summaries::initialize(&*tables)?;
+        let groups = pings::Groups::load(&*tables)?;
+        let index = LogIndex::default();
+        index.remove_through(seal::sealed(&*tables)?);
+        Ok(Self {
+            tables,
+            index,
+            last: Arc::new(AtomicU64::new(newest.0)),
+            last_ping: Arc::new(AtomicU64::new(groups.last())),
+            groups,
+            syncs: Arc::default(),
+            witness,
+        })
     }
 }
 

@@ -10,7 +10,7 @@ use vigilmon_common::heartbeat::{PINGS_KEPT, Ping};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::incident::{Incident, SearchPeriod};
 use vigilmon_common::name::Region;
-use vigilmon_common::response_times::{HOUR, Timing};
+use vigilmon_common::response_times::HOUR;
 use vigilmon_common::result::{CheckResult, Run};
 use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
@@ -81,19 +81,6 @@ impl RegionResult {
             region: self.region,
             result: self.result,
             backfilled,
-        }
-    }
-
-    /// The fields used in response time summaries.
-    pub(super) fn timing(&self) -> Timing {
-        Timing {
-            agent: self.result.agent,
-            run: self.result.run,
-            region: self.region.clone(),
-            started: self.result.started,
-            outcome: self.result.outcome.kind(),
-            took: self.result.took,
-            phases: self.result.phases,
         }
     }
 }

@@ -24,16 +24,10 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bytes::Bytes;
 use tokio::sync::Mutex;
-use vigilmon_common::heartbeat::Ping;
-use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
-use vigilmon_common::incident::Incident;
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::notify::row::OutboxEntry;
-use vigilmon_common::response_times::{Points, SteppedSpan};
-use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Span};
 
 pub mod backup;
 mod catalog;
@@ -72,7 +66,7 @@ pub use change::{
     RegionRecord, Role, State,
 };
 pub use data_dir::{DataDir, DataDirError};
-pub use disk_history::DiskHistory;
+pub use disk_history::HistoryStore;
 pub use disk_state::DiskState;
 pub use error::{Health, StoreError};
 pub use history::RAW_RETENTION;
@@ -155,203 +149,20 @@ pub trait StateStore: Send + Sync {
     async fn close(&self) -> Result<(), StoreError>;
 }
 
-/// Past results and events: large, append-only, and subject to retention.
-#[async_trait]
-pub trait HistoryStore: Send + Sync {
-    /// Stores a group of results. Durable on return. Duplicates are harmless.
-    async fn append(&self, results: &[RegionResult]) -> Result<HistoryNo, StoreError>;
-
-    /// Stores a group of backfilled results. Durable on return. The group is marked so that replay
-    /// does not treat its results as live.
-    async fn append_back_filled(&self, results: &[RegionResult]) -> Result<HistoryNo, StoreError>;
-
-    /// Stores records. Durable on return, and idempotent.
-    async fn record(&self, records: Vec<HistoryRecord>) -> Result<(), StoreError>;
-
-    /// The number of the newest group of results; 0 before the first.
-    fn last(&self) -> HistoryNo;
-
-    /// Up to `limit` result groups numbered above `after`, in order, for replay at startup.
-    /// Excludes the groups that [`Self::seal`] has compacted.
-    async fn replay(&self, after: HistoryNo, limit: usize) -> Result<Vec<Chunk>, StoreError>;
-
-    /// A monitor's results, newest first, deduplicated by natural key.
-    async fn results(&self, query: &ResultQuery) -> Result<Vec<RegionResult>, StoreError>;
-
-    /// A monitor's results that started in a period, in any order, deduplicated by natural key.
-    /// Unless overridden, none is marked as backfilled.
-    async fn recorded_results(
-        &self,
-        monitor: MonitorId,
-        period: Span,
-    ) -> Result<Vec<RecordedResult>, StoreError> {
-        let found = self.results(&ResultQuery::all(monitor, period)).await?;
-        Ok(found.into_iter().map(|one| one.recorded(false)).collect())
-    }
-
-    /// The archived incidents that match a query, newest first.
-    async fn incidents(&self, query: IncidentQuery) -> Result<Vec<Incident>, StoreError>;
-
-    /// A project's audit entries before a position, newest first.
-    /// Unless overridden, only `default` has any.
-    async fn audit_in(
-        &self,
-        project: ProjectId,
-        before: (Time, PendingId),
-        limit: usize,
-    ) -> Result<Vec<AuditEntry>, StoreError> {
-        match project.is_default() {
-            true => self.audit(before, limit).await,
-            false => Ok(Vec::new()),
-        }
-    }
-
-    /// [`Self::audit_in`] the `default` project.
-    async fn audit(
-        &self,
-        before: (Time, PendingId),
-        limit: usize,
-    ) -> Result<Vec<AuditEntry>, StoreError>;
-
-    /// Deliveries of a channel that come before `before`, newest first.
-    async fn deliveries(
-        &self,
-        channel: ChannelId,
-        before: DeliveryPlace,
-        limit: usize,
-    ) -> Result<Vec<DeliveryRecord>, StoreError>;
-
-    /// A monitor's assignment spans that overlap `from..to`, oldest first.
-    async fn spans(
-        &self,
-        monitor: MonitorId,
-        from: Time,
-        to: Time,
-    ) -> Result<Vec<AssignmentSpan>, StoreError>;
-
-    /// The events after a cursor, oldest first.
-    async fn events(&self, after: PendingId, limit: usize) -> Result<Vec<EventRecord>, StoreError>;
-
-    /// The cursor of a project's newest expired event. Unless overridden, only `default` has any.
-    async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {
-        match project.is_default() {
-            true => self.events_dropped().await,
-            false => Ok(PendingId::START),
-        }
-    }
-
-    /// [`Self::events_dropped_in`] the `default` project.
-    async fn events_dropped(&self) -> Result<PendingId, StoreError>;
-
-    /// Appends pings to the replay log and to their heartbeats' recent pings, and deletes the
-    /// bodies in `drop_bodies`. Sequence numbers must be ascending and above [`Self::last_ping`].
-    /// Durable on return.
-    async fn append_pings(
-        &self,
-        pings: Vec<StoredPing>,
-        drop_bodies: Vec<u64>,
-    ) -> Result<(), StoreError>;
-
-    /// The number of the newest ping that was stored; 0 before the first.
-    fn last_ping(&self) -> u64;
-
-    /// Up to `limit` logged pings numbered above `after`, in order, for replay at startup. May
-    /// include pings of removed heartbeats.
-    async fn replay_pings(&self, after: u64, limit: usize) -> Result<Vec<Ping>, StoreError>;
-
-    /// Up to `limit` of a heartbeat's retained pings, newest first.
-    async fn pings(&self, heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, StoreError>;
-
-    /// The retained part of a ping's body.
-    async fn ping_body(&self, seq: u64) -> Result<Option<Bytes>, StoreError>;
-
-    /// Deletes the log groups with no ping above `up_to`, except the newest group, which preserves
-    /// the sequence number. Each heartbeat's recent pings remain.
-    async fn forget_pings(&self, up_to: u64) -> Result<(), StoreError>;
-
-    /// Deletes a heartbeat's recent pings and the listed bodies. Does not change the log.
-    async fn remove_pings(&self, heartbeat: MonitorId, bodies: Vec<u64>) -> Result<(), StoreError>;
-
-    /// Stores marks, the periods from which uptime is calculated. Durable on return, and
-    /// idempotent.
-    async fn mark(&self, marks: &[Mark]) -> Result<(), StoreError>;
-
-    /// All marks that did not end before `since`, including the outages of archived incidents. May
-    /// also return marks from the preceding hour.
-    async fn marks(&self, since: Time) -> Result<Vec<Mark>, StoreError>;
-
-    /// Drops marks that ended before a time.
-    async fn drop_marks_before(&self, time: Time) -> Result<(), StoreError>;
-
-    /// Compacts the result log into per-monitor blocks, so that reading one monitor does not scan
-    /// all results. Covers the groups up to `applied` that are older than [`SEAL_AGE`], and returns
-    /// the number of results. It also merges the blocks of finished hours. Call it every few minutes:
-    /// a longer interval writes less, but leaves more groups for readers to scan.
-    async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError>;
-
-    /// Summarizes a small batch of compacted hours that ended at least [`SUMMARY_AGE`] ago and
-    /// whose summary is missing or stale. Returns whether more work may remain.
-    async fn summarise(&self, now: Time) -> Result<bool, StoreError>;
-
-    /// A monitor's response times for each step of a span. Steps without results are omitted.
-    async fn response_times(
-        &self,
-        monitor: MonitorId,
-        span: SteppedSpan,
-    ) -> Result<Points, StoreError>;
-
-    /// Drops the summaries of all months that ended before `time`.
-    async fn drop_summaries_before(&self, time: Time) -> Result<(), StoreError>;
-
-    /// Deletes the results of all summarized days that ended before `time`, and the events before
-    /// `time`.
-    async fn drop_before(&self, time: Time) -> Result<(), StoreError>;
-
-    /// The changes that a query selects, newest first. Unless overridden, there are none.
-    async fn changes(
-        &self,
-        _query: undo::ChangeQuery,
-    ) -> Result<Vec<undo::ChangeRecord>, StoreError> {
-        Ok(Vec::new())
-    }
-
-    /// Deletes the changes that `retention` does not keep, of one project or of all.
-    async fn expire_changes(
-        &self,
-        _retention: undo::ChangeRetention,
-        _only: Option<ProjectId>,
-    ) -> Result<(), StoreError> {
-        Ok(())
-    }
-
-    /// This store, if it is on disk or in PostgreSQL. Backups and log retention work on its tables.
-    fn persistent(&self) -> Option<&DiskHistory> {
-        None
-    }
-
-    /// Bytes on disk.
-    async fn size(&self) -> Result<u64, StoreError>;
-
-    fn health(&self) -> &Health;
-
-    /// Flushes the store and stops its threads. Later calls fail.
-    async fn close(&self) -> Result<(), StoreError>;
-}
-
 /// The batch size of [`Stores::settle`], in records.
 const SETTLE_MAX: usize = 1024;
 
 #[derive(Clone)]
 pub struct Stores {
     pub state: Arc<dyn StateStore>,
-    pub history: Arc<dyn HistoryStore>,
+    pub history: Arc<HistoryStore>,
     /// Serializes `settle`, so that an earlier call cannot overwrite a later call's records.
     settling: Arc<Mutex<()>>,
 }
 
 impl Stores {
     #[must_use]
-    pub fn new(state: Arc<dyn StateStore>, history: Arc<dyn HistoryStore>) -> Self {
+    pub fn new(state: Arc<dyn StateStore>, history: Arc<HistoryStore>) -> Self {
         Self {
             state,
             history,

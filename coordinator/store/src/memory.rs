@@ -1,18 +1,16 @@
-//! In-memory stores for tests and the simulator. The state store is the production one, on a map.
+//! The production stores on maps in memory, for tests and the simulator. Their calls never yield.
 
-mod history;
-mod pings;
+mod tables;
 mod tree;
 
 use std::sync::Arc;
 
 use vigilmon_common::id::Epoch;
 
+use self::tables::MemoryTables;
 use self::tree::MemoryTree;
 use super::record::state::first_write;
-use super::{DiskState, Stores};
-
-pub use history::MemoryHistory;
+use super::{DiskState, HistoryStore, Stores};
 
 /// Creates empty state and history stores.
 #[must_use]
@@ -21,5 +19,7 @@ pub fn stores(epoch: Epoch) -> Stores {
     let mut tree = MemoryTree::default();
     tree.apply(first_write(epoch));
     let state = Arc::new(DiskState::inline(Box::new(tree)));
-    Stores::new(state, Arc::new(MemoryHistory::default()))
+    let history = HistoryStore::inline(Arc::new(MemoryTables::default()));
+    let history = history.expect("empty tables in memory are readable");
+    Stores::new(state, Arc::new(history))
 }

@@ -14,7 +14,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::shell::shell_word;
 
 use super::data_dir::{DataDir, DataDirError};
-use super::disk_history::{DiskHistory, Witness};
+use super::disk_history::{HistoryStore, Witness};
 use super::error::Cause;
 use super::fjall_tables::FjallTables;
 use super::keyspace_repair::Broken;
@@ -22,8 +22,8 @@ use super::owner::{Failure, catch_panic};
 use super::record::Seal;
 use super::record::state::{rejoined, restored};
 use super::{
-    DiskState, Entry, HistoryStore, Loaded, State, StateStore, StoreError, Stores, journals,
-    keyspace_repair, sled_state,
+    DiskState, Entry, Loaded, State, StateStore, StoreError, Stores, journals, keyspace_repair,
+    sled_state,
 };
 
 /// Starts the cause of an [`OpenError::Damaged`] that [`recover`] can fix.
@@ -303,7 +303,11 @@ pub async fn recover(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Resul
     history.close().await.and(skipped).map_err(history_failed)
 }
 
-fn repair_history(path: &Path, found: Vec<Broken>, originals: &Path) -> Result<DiskHistory, Cause> {
+fn repair_history(
+    path: &Path,
+    found: Vec<Broken>,
+    originals: &Path,
+) -> Result<HistoryStore, Cause> {
     let mut repaired = Vec::new();
     for directory in found.iter().map(Broken::at_risk).filter(|it| it.exists()) {
         let name = directory.strip_prefix(path).map_err(Cause::new)?;
@@ -335,7 +339,7 @@ fn repair_history(path: &Path, found: Vec<Broken>, originals: &Path) -> Result<D
             "history table repaired; it may lack entries"
         );
     }
-    DiskHistory::with_tables(
+    HistoryStore::with_tables(
         Arc::new(tables),
         None,
         Failure::in_directory("history", path),
@@ -420,7 +424,7 @@ async fn open_history(
         Some(tables) => tables,
         // A new or restored state refers to no history yet.
         None if state.applied.0 == 0 && pinged == 0 => {
-            create_atomically(&path, DiskHistory::create).map_err(history_error)?;
+            create_atomically(&path, HistoryStore::create).map_err(history_error)?;
             catch_panic(|| FjallTables::open(&path)).map_err(history_error)?
         }
         None => {
@@ -436,7 +440,7 @@ async fn open_history(
     };
     let failure = Failure::in_directory("history", &path);
     let history =
-        catch_panic(|| DiskHistory::with_tables(Arc::new(tables), Some(witness), failure));
+        catch_panic(|| HistoryStore::with_tables(Arc::new(tables), Some(witness), failure));
     let history = history.map_err(history_error)?;
     let witnessed = history.witnessed(state.epoch).map_err(history_error)?;
     let stores = Stores::new(Arc::new(state_store), Arc::new(history));

@@ -14,7 +14,7 @@ use super::disk_state::Tree;
 use super::error::Cause;
 use super::owner::Failure;
 use super::record::state::first_write;
-use super::{DiskHistory, DiskState, Seal, StoreError, Stores};
+use super::{DiskState, HistoryStore, Seal, StoreError, Stores};
 
 mod connection;
 mod credentials;
@@ -54,7 +54,7 @@ pub async fn open(
             tree.commit(vec![first_write(epoch)], commit)?;
         }
         let tables = Arc::new(PostgresTables::open(session)?);
-        let history = DiskHistory::with_tables(tables, None, Failure::in_database("history"))?;
+        let history = HistoryStore::with_tables(tables, None, Failure::in_database("history"))?;
         history.number_above(tree.applied()?);
         let state =
             DiskState::with_tree(Box::new(tree), commit, seal, Failure::in_database("state"))?;

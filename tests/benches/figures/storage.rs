@@ -117,7 +117,7 @@ pub(crate) fn print_postgres() {
     }
 }
 
-async fn open_database(database: &Database) -> Arc<dyn HistoryStore> {
+async fn open_database(database: &Database) -> Arc<HistoryStore> {
     let url = DatabaseUrl::parse(&database.url(), "").expect("the URL is valid");
     let membership = Membership::new(url, SystemClock::shared());
     membership.prepare().await.expect("the schema is created");
@@ -163,7 +163,7 @@ fn print_header(backend: &str) {
 
 fn measure(
     workload: Workload,
-    history: &Arc<dyn HistoryStore>,
+    history: &Arc<HistoryStore>,
     written: impl Fn() -> f64,
     size: impl Fn() -> f64,
 ) {
@@ -197,12 +197,7 @@ fn measure(
 }
 
 /// Appends, compacts and summarizes the results of a period, and returns their number.
-async fn write(
-    history: &Arc<dyn HistoryStore>,
-    workload: Workload,
-    mut now: Time,
-    end: Time,
-) -> f64 {
+async fn write(history: &Arc<HistoryStore>, workload: Workload, mut now: Time, end: Time) -> f64 {
     let mut results = 0;
     while now < end {
         let compaction = now + COMPACTION_INTERVAL;
@@ -226,13 +221,12 @@ async fn write(
     results as f64
 }
 
-async fn compact(history: &Arc<dyn HistoryStore>, now: Time) {
+async fn compact(history: &Arc<HistoryStore>, now: Time) {
     let sealed = history.seal(history.last(), now).await;
     sealed.expect("the compaction succeeds");
     while history.summarise(now).await.expect("the step succeeds") {}
     if now.since(START).as_secs() % (HOUR * 24).as_secs() < COMPACTION_INTERVAL.as_secs() {
-        let tables = history.persistent().expect("the history is persistent");
-        tables.flush_buffers().await.expect("the flush starts");
+        history.flush_buffers().await.expect("the flush starts");
     }
 }
 
@@ -261,7 +255,7 @@ fn batches(
 }
 
 /// The median time to read a monitor's newest results.
-fn read_time(history: &Arc<dyn HistoryStore>, monitors: u64, limit: usize) -> Duration {
+fn read_time(history: &Arc<HistoryStore>, monitors: u64, limit: usize) -> Duration {
     let read = |n| {
         let query = ResultQuery {
             monitor: monitor_id(n * monitors / READS),

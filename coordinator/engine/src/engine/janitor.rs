@@ -151,9 +151,7 @@ async fn maintain_tables(
     trusted: Time,
 ) -> anyhow::Result<()> {
     changes::expire(context, sweeps.is_multiple_of(SWEEPS_PER_EXPIRY), trusted).await?;
-    let Some(history) = context.stores.history.persistent() else {
-        return Ok(());
-    };
+    let history = &context.stores.history;
     if sweeps.is_multiple_of(SWEEPS_PER_EXPIRY) {
         history.expire(periods, trusted).await?;
         let projects = context.projects.all().into_iter().map(|project| project.id);

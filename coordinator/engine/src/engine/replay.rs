@@ -87,11 +87,7 @@ impl AppliedChecks {
     }
 
     /// Reads backward, until a whole read has no check that started after `since`.
-    async fn read_since(
-        &mut self,
-        history: &dyn HistoryStore,
-        since: Time,
-    ) -> Result<(), StoreError> {
+    async fn read_since(&mut self, history: &HistoryStore, since: Time) -> Result<(), StoreError> {
         while self.read_since > since && self.unread.0 > 0 {
             let until = self.unread;
             self.unread = HistoryNo(until.0.saturating_sub(BATCHES_PER_READ as u64));
@@ -122,11 +118,12 @@ impl AppliedChecks {
 mod tests {
     use std::time::Duration;
 
+    use vigilmon_common::id::Epoch;
     use vigilmon_common::monitor::CheckHash;
     use vigilmon_common::name::Region;
     use vigilmon_common::outcome::Outcome;
     use vigilmon_common::result::{Phases, Run};
-    use vigilmon_store::memory::MemoryHistory;
+    use vigilmon_store::memory;
 
     use super::*;
 
@@ -155,7 +152,7 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_later_check_of_the_same_agent_supersedes_a_result() {
-        let history = MemoryHistory::default();
+        let history = memory::stores(Epoch::from_bytes([1; 16])).history;
         // The second result is from before the clock was set back.
         history
             .append(&[result(1, 102), result(2, 900)])

@@ -2,14 +2,14 @@
 
 use std::ops::ControlFlow::{Break, Continue};
 
-use super::DiskHistory;
+use super::HistoryStore;
 use crate::tables::{END, Table};
 use crate::{Entry, StoreError};
 
 /// A page ends with the entry that reaches this size.
 const PAGE_BYTES: usize = 1 << 20;
 
-impl DiskHistory {
+impl HistoryStore {
     /// The tables to back up, in the order in which to read them while they change.
     pub(crate) fn backup_tables(&self) -> Result<Vec<Table>, StoreError> {
         // The marks must be closest in time to the state, and an index must precede its targets.

@@ -12,7 +12,7 @@ use super::key;
 use super::read::unreadable;
 use crate::record::{self, Stored};
 use crate::tables::Table;
-use crate::{IncidentQuery, StoreError, Stores};
+use crate::{StoreError, Stores};
 
 impl Stores {
     /// Up to `limit` of a project's archived incidents that opened in `period` and have one of these
@@ -24,16 +24,8 @@ impl Stores {
         period: Span,
         limit: usize,
     ) -> Result<Vec<Incident>, StoreError> {
-        let Some(history) = self.history.persistent() else {
-            let all = self.history.incidents(IncidentQuery {
-                decided: period,
-                ..IncidentQuery::all(project)
-            });
-            let matches = |it: &Incident| ids.contains(&it.id);
-            return Ok(all.await?.into_iter().filter(matches).take(limit).collect());
-        };
         let [from, to] = [period.from, period.to].map(|at| key::incidents(project, at));
-        let scan = history.query(move |tables| {
+        let scan = self.history.query(move |tables| {
             let mut found = Vec::new();
             tables.scan(Table::Incidents, (&from, &to), true, |key, value| {
                 let id = key.last_chunk().copied().map(IncidentId::from_bytes);

@@ -10,7 +10,7 @@ use vigilmon_common::incident::Incident;
 use vigilmon_common::storage::retention::{INCIDENTS_RECENT, Retention};
 use vigilmon_common::time::Time;
 
-use super::{DiskHistory, events, key, puts_of};
+use super::{HistoryStore, events, key, puts_of};
 use crate::error::Cause;
 use crate::tables::{Put, Table, Tables};
 use crate::{AssignmentSpan, HistoryRecord, StoreError, record};
@@ -18,7 +18,7 @@ use crate::{AssignmentSpan, HistoryRecord, StoreError, record};
 /// The most entries that one write deletes.
 const BATCH_MAX: usize = 1000;
 
-impl DiskHistory {
+impl HistoryStore {
     /// Deletes the records that are older than their retention period.
     pub async fn expire(&self, retention: Retention, now: Time) -> Result<(), StoreError> {
         let incidents = retention.incidents.map(|it| it.max(INCIDENTS_RECENT));

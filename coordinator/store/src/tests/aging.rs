@@ -133,9 +133,8 @@ async fn run_hour(stores: &Stores, hour: Time) {
     };
     history.mark(&[running]).await.unwrap();
     sweep(stores, hour + HOUR * 2).await;
-    let tables = history.persistent().unwrap();
-    tables.release_journals().await.unwrap();
-    tables.flush_buffers().await.unwrap();
+    history.release_journals().await.unwrap();
+    history.flush_buffers().await.unwrap();
 }
 
 async fn results(stores: &Stores, period: Span) -> Vec<RegionResult> {

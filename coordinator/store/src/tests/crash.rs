@@ -57,7 +57,7 @@ async fn commit_until_error(state: &dyn StateStore, from: u64) -> StoreError {
     unreachable!("there are more numbers than commits")
 }
 
-async fn append_until_error(history: &dyn HistoryStore, lane: u64) -> StoreError {
+async fn append_until_error(history: &HistoryStore, lane: u64) -> StoreError {
     for n in 0.. {
         let seed = lane * 1_000_000 + n;
         match history.append(&group_of(seed)).await {
@@ -79,7 +79,7 @@ fn ping_of(seq: u64) -> StoredPing {
 }
 
 /// Appends groups of pings until an error occurs, and periodically truncates the log.
-async fn ping_until_error(history: &dyn HistoryStore) -> StoreError {
+async fn ping_until_error(history: &HistoryStore) -> StoreError {
     loop {
         let first = history.last_ping() + 1;
         let last = first + PINGS_PER_GROUP - 1;
@@ -115,7 +115,7 @@ fn marks_of(minute: u64) -> Vec<Mark> {
 }
 
 /// The minute that was marked last.
-async fn last_marked_minute(history: &dyn HistoryStore) -> u64 {
+async fn last_marked_minute(history: &HistoryStore) -> u64 {
     let marks = history.marks(Time::EPOCH).await.unwrap();
     let ran = marks.iter().filter(|mark| mark.what == Marked::Running);
     let last = ran.filter_map(|mark| mark.to).max();
@@ -123,7 +123,7 @@ async fn last_marked_minute(history: &dyn HistoryStore) -> u64 {
 }
 
 /// Marks minutes until an error occurs, resuming after the last stored one.
-async fn mark_until_error(history: &dyn HistoryStore) -> StoreError {
+async fn mark_until_error(history: &HistoryStore) -> StoreError {
     for minute in last_marked_minute(history).await + 1.. {
         match history.mark(&marks_of(minute)).await {
             Ok(()) => println!("acked minute {minute}"),
@@ -258,12 +258,12 @@ impl ChildReport {
             let chunk = &chunks[usize::try_from(no - 1).unwrap()];
             assert_eq!(chunk.results, group_of(*seed), "group {no}");
         }
-        self.check_pings(&**history).await;
-        self.check_marks(&**history).await;
+        self.check_pings(history).await;
+        self.check_marks(history).await;
         opened.stores.close().await.unwrap();
     }
 
-    async fn check_marks(&self, history: &dyn HistoryStore) {
+    async fn check_marks(&self, history: &HistoryStore) {
         let last = last_marked_minute(history).await;
         assert!(last >= self.minute, "{last} < {}", self.minute);
         let mut expected = UptimeLog::default();
@@ -275,7 +275,7 @@ impl ChildReport {
         assert_eq!(found, expected, "up to minute {last}");
     }
 
-    async fn check_pings(&self, history: &dyn HistoryStore) {
+    async fn check_pings(&self, history: &HistoryStore) {
         let last = history.last_ping();
         assert!(last >= self.ping, "{last} < {}", self.ping);
         assert!(
@@ -491,7 +491,7 @@ async fn the_child_creates_and_drops_tables_until_it_is_killed() {
         let at = time_of_group(history.last().0 + 1);
         let no = history.append(&[samples::up(1, 1, at)]).await.unwrap();
         println!("acked {}", no.0);
-        history.persistent().unwrap().flush_buffers().await.unwrap();
+        history.flush_buffers().await.unwrap();
         // The first pass creates the table of the hour. The second merges and drops it.
         for now in [at + HOUR / 2, at + HOUR * 2] {
             history.seal(no, now).await.unwrap();

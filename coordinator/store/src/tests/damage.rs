@@ -11,7 +11,7 @@ use vigilmon_common::time::Time;
 
 use super::fixture::{copy, files_below, open_directory, opened};
 use super::samples::{self, DAY_START};
-use crate::disk_history::DiskHistory;
+use crate::disk_history::HistoryStore;
 use crate::open::{create_atomically, open_allowing_missing_history};
 use crate::{Change, DataDir, HistoryNo, OpenError, Opened, Plain, ResultQuery, SEAL_AGE};
 
@@ -200,7 +200,7 @@ async fn a_missing_store_is_detected() {
 fn replace_history_with_an_empty_one(data: &Path) {
     let history = data.join("history");
     fs::remove_dir_all(&history).unwrap();
-    create_atomically(&history, DiskHistory::create).unwrap();
+    create_atomically(&history, HistoryStore::create).unwrap();
 }
 
 fn new_epoch() -> Epoch {

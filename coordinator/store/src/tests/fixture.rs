@@ -1,4 +1,4 @@
-//! A fixture that provides each storage backend through the store traits.
+//! A fixture that provides each storage backend as [`Stores`].
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -14,7 +14,7 @@ use crate::tables::Table;
 use crate::{AssignmentSpan, AuditEntry, Change, Entry, HistoryRecord, Plain, Stores, backup};
 
 async fn entries(stores: &Stores, table: Table) -> Vec<Entry> {
-    let history = stores.history.persistent().unwrap();
+    let history = &stores.history;
     let mut all: Vec<Entry> = Vec::new();
     loop {
         let from = all.last().map(|(key, _)| [&key[..], &[0]].concat());
@@ -99,7 +99,7 @@ async fn expire(fixture: Fixture) {
     all.extend((2..1102).map(|n| HistoryRecord::Audit(samples::audit(n))));
     all.push(HistoryRecord::Span(samples::span(5, 0, None)));
     history.record(all).await.unwrap();
-    let (history, cutoff) = (history.persistent().unwrap(), samples::audit(2000).at);
+    let cutoff = samples::audit(2000).at;
     let tables = [
         Table::Audit,
         Table::Deliveries,
@@ -177,8 +177,7 @@ async fn an_open_span_expires_with_a_later_span_of_its_monitor_and_agent() {
     let records = all.map(HistoryRecord::Span).collect();
     history.record(records).await.unwrap();
     let cutoff = DAY_START.moved(100_000);
-    let persistent = history.persistent().unwrap();
-    persistent.drop_spans_before(cutoff).await.unwrap();
+    history.drop_spans_before(cutoff).await.unwrap();
     let mut found = Vec::new();
     for monitor in (1..40).map(samples::monitor_id) {
         let spans = history.spans(monitor, Time::EPOCH, Time::FAR_FUTURE);

@@ -12,7 +12,7 @@ use vigilmon_common::notify::SERVICES;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::response_times::{HOUR, Points, summarise};
+use vigilmon_common::response_times::{HOUR, Points, Timing, summarise};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run, StepResult};
 use vigilmon_common::time::Time;
 
@@ -22,6 +22,18 @@ use crate::{
     AgentRecord, AuditEntry, CommitNo, DeliveryRecord, HistoryRecord, PendingId, PingKeyRecord,
     RegionRecord, RegionResult, record,
 };
+
+fn timing(RegionResult { region, result }: &RegionResult) -> Timing {
+    Timing {
+        agent: result.agent,
+        run: result.run,
+        region: region.clone(),
+        started: result.started,
+        outcome: result.outcome.kind(),
+        took: result.took,
+        phases: result.phases,
+    }
+}
 
 fn times() -> impl Strategy<Value = Time> {
     prop_oneof![
@@ -161,7 +173,7 @@ proptest! {
     #[test]
     fn summaries_round_trip(all in prop::collection::vec(any_result(), 0..40)) {
         let mut points = Points::new();
-        summarise(all.iter().map(RegionResult::timing).collect(), HOUR, &mut points);
+        summarise(all.iter().map(timing).collect(), HOUR, &mut points);
         let regions: BTreeMap<_, _> = points.into_iter().map(|((region, _), s)| (region, s)).collect();
         let bytes = summaries::encode(regions.iter());
         let read = summaries::decode(&bytes).unwrap();

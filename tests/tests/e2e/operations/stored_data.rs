@@ -771,7 +771,7 @@ fn a_data_directory_and_a_backup_of_format_37_do_not_widen_a_total_outage_again(
 }
 
 /// The start time, region and agent of each matching result, sorted.
-async fn stored_results(history: &dyn HistoryStore, query: &ResultQuery) -> Vec<String> {
+async fn stored_results(history: &HistoryStore, query: &ResultQuery) -> Vec<String> {
     let mut lines = Vec::new();
     for found in history.results(query).await.unwrap() {
         let (started, agent) = (found.result.started.to_rfc3339(), found.result.agent);

@@ -231,7 +231,7 @@ async fn a_backup_omits_the_delivery_log_and_the_summaries() {
         Table::Month(month_of(DAY_START)),
     ] {
         for (stores, expected) in [(&fixture.stores, true), (&restored, table == Table::Audit)] {
-            let page = stores.history.persistent().unwrap().page(table, Vec::new());
+            let page = stores.history.page(table, Vec::new());
             assert_eq!(!page.await.unwrap().is_empty(), expected, "{table:?}");
         }
     }

@@ -601,16 +601,14 @@ async fn each_project_reads_only_its_own_records(fixture: &mut Fixture) {
             event(n).cursor
         );
     }
-    if let Some(persistent) = history.persistent() {
-        persistent
-            .forget_other_projects(vec![project(4)])
-            .await
-            .unwrap();
-        for n in 3..6 {
-            let is_kept = n == 4 || project(n).is_default();
-            let dropped = history.events_dropped_in(project(n)).await.unwrap();
-            assert_eq!(dropped != PendingId::START, is_kept, "{n}");
-        }
+    history
+        .forget_other_projects(vec![project(4)])
+        .await
+        .unwrap();
+    for n in 3..6 {
+        let is_kept = n == 4 || project(n).is_default();
+        let dropped = history.events_dropped_in(project(n)).await.unwrap();
+        assert_eq!(dropped != PendingId::START, is_kept, "{n}");
     }
 }
 
