@@ -103,7 +103,7 @@ pub use declined::{Decline, PassedRegions};
 pub use flapping::Flapping;
 pub(crate) use inconclusive::is_fault;
 pub use interface::Checks;
-pub use interface::{AgentStatus, CheckNow, Durable, Effect, Input, LastStatus};
+pub use interface::{AgentStatus, CheckNow, Durable, Effect, Feedback, Input, LastStatus};
 pub use issues::{AgentIssue, AgentIssueKind};
 pub use mute::ALERTS_AGAIN;
 pub use outvoted::Outvoted;
@@ -141,7 +141,7 @@ pub struct MonitorState {
     decided_until: Time,
     is_replaying: bool,
     is_in_maintenance: bool,
-    /// See [`crate::notify::feedback::has_global_only_recipient`].
+    /// See [`Feedback::has_global_only_recipient`].
     has_global_only_recipient: bool,
     /// Checks that started up to this time do not [prove a total outage](spread).
     silenced_until: Time,
@@ -309,6 +309,16 @@ impl MonitorState {
     /// Replaces the copy of the monitor that [`Input::Saved`] created with the caller's, which is equal.
     pub fn share_monitor(&mut self, monitor: &Arc<CompactMonitor>) {
         self.facts = Facts(Arc::clone(monitor));
+    }
+
+    /// Sets the routing feedback for the next inputs. Call this before an input that can cause a transition.
+    pub fn set_feedback(&mut self, feedback: Feedback, now: Time) {
+        self.is_in_maintenance = feedback.is_in_maintenance;
+        self.has_global_only_recipient = feedback.has_global_only_recipient;
+        self.silenced_until = match feedback.is_silenced {
+            true => Time::FAR_FUTURE,
+            false => self.silenced_until.min(now),
+        };
     }
 
     /// Applies an input and appends the resulting effects. An agent's results count only after it

@@ -74,7 +74,7 @@ fn clear_delay(rules: &Rules) -> Duration {
 }
 
 impl MonitorState {
-    /// Applies an agent's report. Call [`Self::set_in_maintenance`] first.
+    /// Applies an agent's report. Call [`Self::set_feedback`] first.
     pub fn report_address(
         &mut self,
         agent: AgentId,

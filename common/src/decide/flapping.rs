@@ -92,11 +92,6 @@ impl Flapping {
 }
 
 impl MonitorState {
-    /// Sets whether the next inputs fall within a maintenance window.
-    pub const fn set_in_maintenance(&mut self, is_in_maintenance: bool) {
-        self.is_in_maintenance = is_in_maintenance;
-    }
-
     /// Counts an opening, a widening or a relapse, except during maintenance.
     pub(super) fn count_change(&mut self, now: Time) {
         if !self.is_in_maintenance {

@@ -61,6 +61,17 @@ pub enum AgentStatus {
     Revoked,
 }
 
+/// The facts about a monitor's routing that affect its decisions. [`crate::notify::feedback`] computes them.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct Feedback {
+    /// Whether a maintenance window covers the monitor.
+    pub is_in_maintenance: bool,
+    /// Whether the open incident has narrowed after notifying a channel that receives only global incidents.
+    pub has_global_only_recipient: bool,
+    /// Whether a silence defers the page for a total outage.
+    pub is_silenced: bool,
+}
+
 /// A side effect for the caller to perform.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {

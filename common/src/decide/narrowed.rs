@@ -11,11 +11,6 @@ use super::{Effect, MonitorState};
 use crate::incident::{Author, Resolution};
 
 impl MonitorState {
-    /// Sets [`crate::notify::feedback::has_global_only_recipient`] for the next inputs.
-    pub const fn set_global_only_recipient(&mut self, exists: bool) {
-        self.has_global_only_recipient = exists;
-    }
-
     /// The earliest time at which [`Self::resolve_if_narrowed`] applies. The narrowing has already waited
     /// for any flapping hold.
     pub(super) fn narrowed_until(&self) -> Option<Time> {

@@ -16,14 +16,6 @@ use super::{Effect, MonitorState, WARM_UP};
 use crate::incident::{LASTING_RELAPSE, Scope};
 
 impl MonitorState {
-    /// Sets [`crate::notify::feedback::defers_page`] for the next inputs.
-    pub fn set_silenced(&mut self, is_silenced: bool, now: Time) {
-        self.silenced_until = match is_silenced {
-            true => Time::FAR_FUTURE,
-            false => self.silenced_until.min(now),
-        };
-    }
-
     /// Updates [`RegionState::has_lasting_passes`]. It survives failures and edits, because an outage
     /// often begins with a brief failure or with an edit. It is stored, because agents forget their passes
     /// when they restart.

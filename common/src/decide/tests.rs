@@ -164,6 +164,14 @@ struct World {
 }
 
 impl World {
+    fn set_in_maintenance(&mut self, is_in_maintenance: bool) {
+        let feedback = Feedback {
+            is_in_maintenance,
+            ..Feedback::default()
+        };
+        self.state.set_feedback(feedback, self.now);
+    }
+
     /// One connected agent per region, and no results yet.
     fn without_results(monitor: Monitor) -> Self {
         let mut world = Self::without_agents(monitor, Durable::default());

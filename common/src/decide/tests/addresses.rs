@@ -69,9 +69,9 @@ fn a_quorum_warns_once_and_a_minority_does_not_keep_the_warning_open() {
 fn an_outage_and_maintenance_delay_the_warning() {
     let mut world = World::up(monitor(3));
     assert_eq!(run(&mut world, 60, 3, &down()), []);
-    world.state.set_in_maintenance(true);
+    world.set_in_maintenance(true);
     assert_eq!(run(&mut world, 60, 3, &Outcome::Up), []);
-    world.state.set_in_maintenance(false);
+    world.set_in_maintenance(false);
     assert_eq!(run(&mut world, 5, 3, &Outcome::Up).len(), 1);
 }
 

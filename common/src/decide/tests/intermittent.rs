@@ -272,7 +272,7 @@ fn a_quarantined_region_and_an_inverted_monitor_do_not_warn() {
 #[test]
 fn maintenance_neither_raises_nor_clears_the_warning() {
     for mut site in [Site::tolerant(3), Site::warned().0] {
-        site.world.state.set_in_maintenance(true);
+        site.world.set_in_maintenance(true);
         assert_eq!(site.run(600, a_quarter), []);
     }
 }

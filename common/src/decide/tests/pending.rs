@@ -98,7 +98,7 @@ fn a_crash_loop_opens_an_incident_at_three_times_down_after() {
 #[test]
 fn maintenance_a_changed_check_and_a_restart_reset_the_downtime_of_a_crash_loop() {
     let ways: [fn(&mut World); 3] = [
-        |world| world.state.set_in_maintenance(true),
+        |world| world.set_in_maintenance(true),
         |world| world.save(|it| it.spec.timeout += Duration::from_millis(1)),
         |world| {
             world.restart();

@@ -24,12 +24,18 @@ fn a_quarantined_region_stays_outvoted_in_a_total_outage_but_not_without_other_v
     }
 }
 
+fn set_global_only_recipient(world: &mut World, has_global_only_recipient: bool) {
+    let feedback = Feedback {
+        has_global_only_recipient,
+        ..Feedback::default()
+    };
+    world.state.set_feedback(feedback, world.now);
+}
+
 /// An incident that has just narrowed to the blocked region.
 fn narrowed(has_global_only_recipient: bool) -> World {
     let mut world = World::up(monitor(3));
-    world
-        .state
-        .set_global_only_recipient(has_global_only_recipient);
+    set_global_only_recipient(&mut world, has_global_only_recipient);
     world.vote_for(7 * MINUTE, ALL_DOWN);
     world.vote_for(MINUTE, BLOCKED);
     assert_eq!(world.transitions(), [Opened, Narrowed]);
@@ -95,7 +101,7 @@ fn a_region_that_recovers_late_does_not_cause_flapping() {
 #[test]
 fn only_the_third_outage_beside_a_blocked_region_is_held_and_only_once() {
     let mut world = World::up(monitor(3));
-    world.state.set_global_only_recipient(true);
+    set_global_only_recipient(&mut world, true);
     world.vote_for(120 * MINUTE, BLOCKED);
     for narrows_after in [MINUTE, MINUTE, 20 * MINUTE] {
         world.vote_for(2 * MINUTE, ALL_DOWN);
@@ -111,12 +117,16 @@ fn only_the_third_outage_beside_a_blocked_region_is_held_and_only_once() {
 
 /// Applies the votes within a silence, which then ends.
 fn silenced(world: &mut World, phases: &[(u64, &str)]) {
-    world.state.set_silenced(true, world.now);
+    let feedback = Feedback {
+        is_silenced: true,
+        ..Feedback::default()
+    };
+    world.state.set_feedback(feedback, world.now);
     for &(seconds, votes) in phases {
         world.vote_for(seconds, votes);
     }
     assert_eq!(world.transitions(), []);
-    world.state.set_silenced(false, world.now);
+    world.state.set_feedback(Feedback::default(), world.now);
 }
 
 fn blocked_with_any() -> World {

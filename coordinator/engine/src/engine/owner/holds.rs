@@ -4,7 +4,6 @@ use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::IncidentStatus;
 use vigilmon_common::notify::feedback;
 use vigilmon_common::notify::hold::{self, Checks};
-use vigilmon_common::notify::matching::Case;
 use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::time::Time;
 
@@ -78,18 +77,8 @@ impl MonitorEntry {
     /// Passes on what the decisions need to know about silences and routes. Call this before an input that
     /// can cause a transition.
     pub(super) fn apply_routing(&mut self, context: &EngineContext, now: Time) {
-        let (routing, spec) = (
-            context.projects.get(self.monitor.project).routing(),
-            &self.monitor.spec,
-        );
-        let is_planned = routing.is_in_maintenance(&spec.name, &spec.labels, spec.severity, now);
-        self.state.set_in_maintenance(is_planned);
-        let open = self.state.incident();
-        let has_recipient =
-            open.is_some_and(|it| feedback::has_global_only_recipient(it, &routing));
-        let outage = Case::outage(&spec.name, &spec.labels, spec.severity);
-        let is_silenced = feedback::defers_page(&outage, open, &routing, now);
-        self.state.set_global_only_recipient(has_recipient);
-        self.state.set_silenced(is_silenced, now);
+        let routing = context.projects.get(self.monitor.project).routing();
+        let feedback = feedback::compute(&self.monitor.spec, self.state.incident(), &routing, now);
+        self.state.set_feedback(feedback, now);
     }
 }
