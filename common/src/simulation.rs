@@ -133,7 +133,7 @@ impl Simulation {
         let replay = |spec| Replay::new(monitor, spec, &scenario.constants, start, period.from);
         Self {
             replays: [monitor.spec.clone(), scenario.proposed.clone()].map(replay),
-            recipients: Recipients::new(&monitor.spec, scenario.routing),
+            recipients: Recipients::new(monitor, scenario.routing),
             timeline: Timeline::new(monitor, scenario.assignments, scenario.incidents),
             agents: BTreeMap::new(),
             period,

@@ -73,7 +73,7 @@ pub(super) fn matchers(text: &str) -> LabelMatchers {
     LabelMatchers::stored(&BTreeMap::new(), &[text.to_owned()]).unwrap()
 }
 
-pub(super) fn route(n: u8, to: &[u8]) -> Route {
+pub(crate) fn route(n: u8, to: &[u8]) -> Route {
     Route {
         id: RouteId::from_bytes([n; 16]),
         name: Name::parse(&format!("route-{n}")).unwrap(),

@@ -13,7 +13,7 @@ use super::notifications::{Recipients, was_global};
 use super::report::{PolicyOutcome, SimulatedIncident};
 use super::timeline::Settings;
 use crate::decide::{Constants, Durable, Effect, Input, MonitorState};
-use crate::incident::{Incident, IncidentFilter, NotifiedChannel};
+use crate::incident::{Incident, IncidentFilter, Scheduled};
 
 /// The replay under one policy.
 #[derive(Debug)]
@@ -25,8 +25,6 @@ pub(super) struct Replay {
     /// The start of the reported period. What ends before it only prepares the state.
     since: Time,
     effects: Vec<Effect>,
-    /// The channels that were notified of the open incident.
-    notified: Vec<NotifiedChannel>,
     /// The notifications about the open incident in the reported period.
     notifications: u32,
     declined: Vec<Region>,
@@ -60,7 +58,6 @@ impl Replay {
             now: start,
             since,
             effects: Vec::new(),
-            notified: Vec::new(),
             notifications: 0,
             declined: Vec::new(),
             outcome,
@@ -81,14 +78,24 @@ impl Replay {
     }
 
     pub(super) fn apply(&mut self, input: Input<'_>, recipients: &Recipients) {
+        if let Some(open) = self.state.incident() {
+            let feedback = recipients.feedback(open, self.now);
+            self.state.set_feedback(feedback, self.now);
+        }
         // Only manual actions can be refused, and none is replayed.
         let _ = self.state.on(input, self.now, &mut self.effects);
         if self.effects.is_empty() {
             return;
         }
+        let mut previous: Option<Box<Incident>> = None;
         for effect in std::mem::take(&mut self.effects) {
             if let Effect::Transition(mut incident) = effect {
+                // The copy lacks the channels that an earlier transition of this input notified.
+                if let Some(earlier) = previous.filter(|it| it.id == incident.id) {
+                    incident.told = earlier.told;
+                }
                 self.transition(&mut incident, recipients);
+                previous = Some(incident);
             }
         }
     }
@@ -146,14 +153,15 @@ impl Replay {
     }
 
     fn transition(&mut self, incident: &mut Incident, recipients: &Recipients) {
-        incident.told = std::mem::take(&mut self.notified);
         let count = recipients.count(incident, self.now);
         if self.now >= self.since {
             self.notifications = self.notifications.saturating_add(count);
         }
-        match incident.is_open() {
-            true => self.notified = std::mem::take(&mut incident.told),
-            false => self.record(incident),
+        // Scheduled notifications never fire in a replay, so the next transition must not find them waiting.
+        *incident.scheduled = Scheduled::default();
+        self.state.complete(incident);
+        if !incident.is_open() {
+            self.record(incident);
         }
     }
 

@@ -9,6 +9,7 @@ use vigilmon_model::result::{Phases, Run};
 
 use super::*;
 use crate::incident::{Resolution, Scope, Subject, SystemFacts};
+use crate::notify::testkit::{route, routing};
 
 const REGIONS: [&str; 3] = ["ap", "eu", "us"];
 const DAY: u64 = 86_400;
@@ -29,6 +30,7 @@ struct History {
     results: Vec<RecordedResult>,
     assignments: Vec<Assignment>,
     incidents: Vec<Arc<Incident>>,
+    routing: Routing,
     constants: Constants,
     until: u64,
 }
@@ -85,6 +87,7 @@ impl History {
             results,
             assignments: Vec::new(),
             incidents: Vec::new(),
+            routing: Routing::default(),
             constants: Constants::default(),
             until,
         }
@@ -118,7 +121,7 @@ impl History {
             retained_since: at(0) - PERIOD_DEFAULT,
             assignments: &self.assignments,
             incidents: &self.incidents,
-            routing: &Routing::default(),
+            routing: &self.routing,
             constants: Arc::new(self.constants),
         });
         while let Some(Span { from, to }) = simulation.next_batch() {
@@ -182,6 +185,27 @@ fn a_smaller_quorum_or_delay_finds_the_incidents_that_it_would_have_opened() {
         [(Scope::Regional, 100, 130, Some(200))]
     );
     assert_eq!(sooner.proposed.notifications, 0);
+}
+
+#[test]
+fn a_narrowed_incident_is_replaced_unless_its_channel_receives_regional_incidents() {
+    // All regions fail for 90 seconds, and one for another 14 minutes.
+    let mut history = History::new(1030, |agent, t| t >= 100 && (agent == 0 || t < 190));
+    let mut simulate = |routes| {
+        history.routing = routing(&[1], routes);
+        let incidents = history.simulate(|_| {}).current.incidents;
+        let describe =
+            |it: &SimulatedIncident| (it.was_global, it.ended_at.is_some(), it.notifications);
+        incidents.iter().map(describe).collect::<Vec<_>>()
+    };
+    // The channel is notified of the opening, the narrowing and the resolution.
+    let (resolved, regional) = ((true, true, 3), (false, false, 0));
+    assert_eq!(simulate(Vec::new()), [resolved, regional]);
+
+    let mut both_scopes = route(1, &[1]);
+    both_scopes.scopes = vec![Scope::Global, Scope::Regional];
+    let still_open = (true, false, 2);
+    assert_eq!(simulate(vec![both_scopes]), [still_open]);
 }
 
 #[test]
