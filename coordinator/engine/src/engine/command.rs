@@ -5,6 +5,7 @@ use vigilmon_common::id::{AgentId, BootId, IncidentId, MonitorId, SessionId, Tok
 use vigilmon_common::identity;
 use vigilmon_common::incident::{ActionKind, Incident};
 use vigilmon_common::name::{Name, Region};
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 
@@ -57,6 +58,16 @@ impl Arrival {
     pub fn agent(&self) -> AgentId {
         identity::agent_id(self.token, self.name.as_str())
     }
+}
+
+/// A message for the owner of a monitor, heartbeat or incoming alert. It shares that owner's mailbox, so
+/// an acknowledgment and a due escalation step are handled in order.
+pub(crate) enum IncidentMessage {
+    OperatorAction(OperatorAction),
+    /// A waiting outbox entry is due, such as an escalation step. It can also belong to a monitor's warning.
+    StepDue(MonitorId, Box<OutboxEntry>),
+    /// A notification was skipped, given up or sent as a fallback copy.
+    Receipt(MonitorId, Box<OutboxEntry>),
 }
 
 /// A manual action on a monitor's open incident.

@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use vigilmon_common::decide::{Status, View};
 use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::id::{IncidentId, MonitorId};
-use vigilmon_common::incident::{ActionKind, Incident, Subject};
+use vigilmon_common::incident::{ActionKind, Incident, MonitorFacts, Subject};
 use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::problem::Problems;
@@ -80,7 +80,9 @@ pub(crate) use uptime::BATCH;
 pub use uptime::{UptimeLately, Watched};
 use vigilmon_store::{AgentTokenRecord, ApiTokenRecord, Stores};
 
-use super::command::{Actor, CommandError, Object, OperatorAction, not_found, owner_of, send};
+use super::command::{
+    Actor, CommandError, IncidentMessage, Object, OperatorAction, not_found, owner_of, send,
+};
 use super::context::EngineContext;
 use super::directory::{Key, SharedDirectory};
 use super::fleet::{self, Command, Failure, ProjectFleet};
@@ -430,21 +432,8 @@ impl Handle {
                     seen_at,
                     reply,
                 };
-                if facts.is_heartbeat() {
-                    send(
-                        &self.heartbeats.mailbox,
-                        HeartbeatMessage::OperatorAction(action),
-                    )
-                    .await?;
-                } else if facts.is_incoming() {
-                    send(
-                        &self.incoming,
-                        IncomingMessage::OperatorAction(facts.project, action),
-                    )
-                    .await?;
-                } else {
-                    send(self.owner(facts.id), ShardMessage::OperatorAction(action)).await?;
-                }
+                let message = IncidentMessage::OperatorAction(action);
+                self.send_to_owner(facts, message).await?;
                 response.await.map_err(|_| CommandError::stopping())?
             }
             Subject::System(_) => {
@@ -460,6 +449,23 @@ impl Handle {
 
     pub(crate) fn owner(&self, monitor: MonitorId) -> &mpsc::Sender<ShardMessage> {
         &self.owners[owner_of(monitor, self.owners.len())]
+    }
+
+    /// Sends a message to the owner of the incident that has this subject.
+    pub(super) async fn send_to_owner(
+        &self,
+        subject: &MonitorFacts,
+        message: IncidentMessage,
+    ) -> Result<(), CommandError> {
+        if subject.is_heartbeat() {
+            let message = HeartbeatMessage::Incident(message);
+            send(&self.heartbeats.mailbox, message).await
+        } else if subject.is_incoming() {
+            let message = IncomingMessage::Incident(subject.project, message);
+            send(&self.incoming, message).await
+        } else {
+            send(self.owner(subject.id), ShardMessage::Incident(message)).await
+        }
     }
 
     /// Runs a command on the fleet owner and waits for its result.

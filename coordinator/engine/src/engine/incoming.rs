@@ -5,11 +5,10 @@
 //! incidents, so nothing else is stored.
 
 use tokio::sync::{mpsc, oneshot};
-use vigilmon_common::id::{MonitorId, ProjectId};
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::incoming::{Alert, Loss};
-use vigilmon_common::notify::row::OutboxEntry;
 
-use super::command::OperatorAction;
+use super::command::IncidentMessage;
 
 mod owner;
 
@@ -28,9 +27,7 @@ pub(crate) enum IncomingMessage {
         done: oneshot::Sender<Result<usize, IncomingError>>,
     },
     Lost(ProjectId, Loss),
-    OperatorAction(ProjectId, OperatorAction),
-    StepDue(ProjectId, MonitorId, Box<OutboxEntry>),
-    Receipt(ProjectId, MonitorId, Box<OutboxEntry>),
+    Incident(ProjectId, IncidentMessage),
     /// Drops the project's alerts, and rejects its later requests.
     ProjectRemoved(ProjectId, oneshot::Sender<()>),
     /// Replies after the queued messages.

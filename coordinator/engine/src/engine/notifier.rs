@@ -10,13 +10,11 @@ use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::notify::{silenced, steps, warnings};
 use vigilmon_common::time::Time;
 
-use super::command::CommandError;
+use super::command::{CommandError, IncidentMessage};
 use super::context::Notifier;
 use super::directory::Key;
 use super::fleet::{self, Repair};
 use super::handle::Handle;
-use super::heartbeats::HeartbeatMessage;
-use super::incoming::IncomingMessage;
 use super::owner::ShardMessage;
 use crate::notify::{Channels, Sender, Untrusted, Waiting};
 
@@ -171,14 +169,9 @@ impl Channels for Handle {
         if matches!(entry.subject, RowSubject::Warning(_))
             && let Some(monitor) = warnings::monitor_of(&entry)
         {
-            let entry = Box::new(entry);
-            let _ = self
-                .owner(monitor)
-                .send(ShardMessage::StepDue {
-                    monitor,
-                    row: entry,
-                })
-                .await;
+            let message =
+                ShardMessage::Incident(IncidentMessage::StepDue(monitor, Box::new(entry)));
+            let _ = self.owner(monitor).send(message).await;
             return;
         }
         let project = self.context.projects.owner(&Key::Channel(entry.channel));
@@ -192,25 +185,9 @@ impl Channels for Handle {
         let entry = Box::new(entry);
         // Sending fails only while the engine is stopping. The step is due again after a restart.
         match incident.as_ref().map(|i| &i.subject) {
-            Some(Subject::Monitor(facts)) if facts.is_heartbeat() => {
-                let heartbeat = facts.id;
-                let message = HeartbeatMessage::StepDue {
-                    heartbeat,
-                    row: entry,
-                };
-                let _ = self.heartbeats.mailbox.send(message).await;
-            }
-            Some(Subject::Monitor(facts)) if facts.is_incoming() => {
-                let message = IncomingMessage::StepDue(facts.project, facts.id, entry);
-                let _ = self.incoming.send(message).await;
-            }
             Some(Subject::Monitor(facts)) => {
-                let monitor = facts.id;
-                let message = ShardMessage::StepDue {
-                    monitor,
-                    row: entry,
-                };
-                let _ = self.owner(monitor).send(message).await;
+                let message = IncidentMessage::StepDue(facts.id, entry);
+                let _ = self.send_to_owner(facts, message).await;
             }
             Some(Subject::System(_)) => {
                 let (command, _) = fleet::command(&project, move |fleet| {
@@ -258,23 +235,7 @@ impl Handle {
             let _ = self.fleet.send(command).await;
             return;
         };
-        if facts.is_heartbeat() {
-            let heartbeat = facts.id;
-            let message = HeartbeatMessage::Receipt {
-                heartbeat,
-                row: entry,
-            };
-            let _ = self.heartbeats.mailbox.send(message).await;
-        } else if facts.is_incoming() {
-            let message = IncomingMessage::Receipt(facts.project, facts.id, entry);
-            let _ = self.incoming.send(message).await;
-        } else {
-            let monitor = facts.id;
-            let message = ShardMessage::Receipt {
-                monitor,
-                row: entry,
-            };
-            let _ = self.owner(monitor).send(message).await;
-        }
+        let message = IncidentMessage::Receipt(facts.id, entry);
+        let _ = self.send_to_owner(facts, message).await;
     }
 }

@@ -6,11 +6,10 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 use vigilmon_common::heartbeat::{Durable, Heartbeat, Method, Signal, View};
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::time::Time;
 
 use super::in_flight::InFlightPing;
-use crate::engine::command::OperatorAction;
+use crate::engine::command::IncidentMessage;
 
 /// The parsed content of a ping request.
 #[derive(Clone, Debug)]
@@ -66,20 +65,7 @@ pub(crate) enum HeartbeatMessage {
     },
     /// A removed heartbeat was committed again, with its kept state.
     Restored(Arc<Heartbeat>, Box<Durable>),
-    /// A manual action on an incident.
-    OperatorAction(OperatorAction),
-    /// An escalation step of a heartbeat's incident is due.
-    StepDue {
-        heartbeat: MonitorId,
-        /// The step's outbox entry.
-        row: Box<OutboxEntry>,
-    },
-    /// A notification of a heartbeat's incident was skipped, given up or sent as a fallback copy.
-    Receipt {
-        heartbeat: MonitorId,
-        /// The outbox entry.
-        row: Box<OutboxEntry>,
-    },
+    Incident(IncidentMessage),
     /// Requests a checkpoint for a backup, which does not include the ping log.
     Checkpoint {
         /// Receives the time up to which the completed checkpoint covers all pings.

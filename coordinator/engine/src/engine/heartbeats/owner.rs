@@ -21,7 +21,7 @@ use super::checkpoint::Checkpoint;
 use super::message::HeartbeatMessage;
 use super::unobserved::{OwnDowntimes, UnobservedPings};
 use super::{Heartbeats, InFlightPings, IntakeStatus};
-use crate::engine::command::OperatorAction;
+use crate::engine::command::{IncidentMessage, OperatorAction};
 use crate::engine::context::EngineContext;
 use crate::engine::dependencies::{self, Dependents, Verified};
 use crate::engine::jumps::JumpDetector;
@@ -242,19 +242,11 @@ impl Owner {
                 let durable = self.removed(heartbeat, now, out);
                 out.replies.push(Box::new(move || drop(done.send(durable))));
             }
-            HeartbeatMessage::OperatorAction(action) => self.action(action, now, out),
-            HeartbeatMessage::StepDue {
-                heartbeat,
-                row: outbox_entry,
-            } => {
-                self.step_due(heartbeat, *outbox_entry, now, out);
-            }
-            HeartbeatMessage::Receipt {
-                heartbeat,
-                row: outbox_entry,
-            } => {
-                self.receipt(heartbeat, &outbox_entry, out);
-            }
+            HeartbeatMessage::Incident(message) => match message {
+                IncidentMessage::OperatorAction(action) => self.action(action, now, out),
+                IncidentMessage::StepDue(id, entry) => self.step_due(id, *entry, now, out),
+                IncidentMessage::Receipt(id, entry) => self.receipt(id, &entry, out),
+            },
             HeartbeatMessage::Checkpoint { done } => self.checkpoint.requests.push(done),
             HeartbeatMessage::Views { of, reply } => {
                 let views = views(&self.heartbeats, of, |entry| entry.state.view(now));

@@ -15,7 +15,7 @@ use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::time::Time;
 
 use super::{IncomingError, IncomingMessage};
-use crate::engine::command::{CommandError, OperatorAction};
+use crate::engine::command::{CommandError, IncidentMessage, OperatorAction};
 use crate::engine::context::EngineContext;
 use crate::engine::pending_commit::PendingCommit;
 use crate::engine::reroutes::Reroutes;
@@ -172,17 +172,19 @@ impl Owner {
                 out.replies.push(Box::new(move || _ = done.send(result)));
             }
             IncomingMessage::Lost(project, loss) => self.record_loss(project, loss, now),
-            IncomingMessage::OperatorAction(project, action) => self.act(project, action, now, out),
-            IncomingMessage::StepDue(project, id, entry) => {
-                self.step_due(project, id, *entry, now.wall, out)
-            }
-            IncomingMessage::Receipt(project, id, entry) => {
-                if let Some(state) = state_of(&mut self.projects, project, id)
-                    && let Some(changed) = out.receipt(state.incident(), &entry)
-                {
-                    state.complete(changed);
+            IncomingMessage::Incident(project, message) => match message {
+                IncidentMessage::OperatorAction(action) => self.act(project, action, now, out),
+                IncidentMessage::StepDue(id, entry) => {
+                    self.step_due(project, id, *entry, now.wall, out);
                 }
-            }
+                IncidentMessage::Receipt(id, entry) => {
+                    if let Some(state) = state_of(&mut self.projects, project, id)
+                        && let Some(changed) = out.receipt(state.incident(), &entry)
+                    {
+                        state.complete(changed);
+                    }
+                }
+            },
             IncomingMessage::ProjectRemoved(project, done) => {
                 self.projects.remove(&project);
                 self.removed.insert(project);

@@ -16,7 +16,7 @@ use vigilmon_store::{Change, RegionResult};
 
 use super::dependencies::Recheck;
 use super::{AgentStatusChange, Budget, Owner, STEPS_WARM_UP, ShardMessage};
-use crate::engine::command::OperatorAction;
+use crate::engine::command::{IncidentMessage, OperatorAction};
 use crate::engine::pending_commit::{PendingCommit, views};
 use crate::engine::reroutes::{POSTPONE, has_current_routes};
 
@@ -95,15 +95,11 @@ impl Owner {
                 // The caller may have stopped waiting.
                 out.replies.push(Box::new(move || drop(done.send(state))));
             }
-            ShardMessage::OperatorAction(action) => self.action(action, now, out),
-            ShardMessage::StepDue {
-                monitor,
-                row: entry,
-            } => self.step_due(monitor, *entry, now, out),
-            ShardMessage::Receipt {
-                monitor,
-                row: entry,
-            } => self.receipt(monitor, &entry, out),
+            ShardMessage::Incident(message) => match message {
+                IncidentMessage::OperatorAction(action) => self.action(action, now, out),
+                IncidentMessage::StepDue(id, entry) => self.step_due(id, *entry, now, out),
+                IncidentMessage::Receipt(id, entry) => self.receipt(id, &entry, out),
+            },
             ShardMessage::Views { of, reply } => {
                 let views = views(&self.monitors, of, |watched| watched.state.view(now));
                 out.replies.push(Box::new(move || drop(reply.send(views))));

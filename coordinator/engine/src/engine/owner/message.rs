@@ -8,7 +8,6 @@ use vigilmon_common::decide::{AgentIssue, AgentStatus, Decline, Durable, View};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
-use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::recent_history::RecentHistory;
 use vigilmon_common::session::messages::AddressReport;
@@ -16,7 +15,7 @@ use vigilmon_common::vote::SummaryEntry;
 use vigilmon_store::RegionResult;
 use vigilmon_store::undo::KeptState;
 
-use crate::engine::command::{CommandError, OperatorAction, owner_of, send};
+use crate::engine::command::{CommandError, IncidentMessage, owner_of, send};
 use crate::engine::directory::SharedDirectory;
 
 /// Receives a value for each requested monitor that the owner has.
@@ -68,20 +67,7 @@ pub(crate) enum ShardMessage {
     },
     /// A removed monitor was committed again, with its kept state.
     Restored(Arc<CompactMonitor>, Box<Durable>),
-    /// A manual action on an incident.
-    OperatorAction(OperatorAction),
-    /// An escalation step of a monitor's incident is due.
-    StepDue {
-        monitor: MonitorId,
-        /// The step's outbox entry.
-        row: Box<OutboxEntry>,
-    },
-    /// A notification of a monitor's incident was skipped, given up or sent as a fallback copy.
-    Receipt {
-        monitor: MonitorId,
-        /// The outbox entry.
-        row: Box<OutboxEntry>,
-    },
+    Incident(IncidentMessage),
     /// Requests the current state of monitors.
     Views {
         /// `None` selects all.
