@@ -264,48 +264,31 @@ impl PingToken {
     }
 }
 
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum HeartbeatStatus {
-    /// No ping has arrived since creation or resumption.
-    New,
-    /// The last expected ping arrived.
-    Up,
-    /// A ping is overdue but within the grace period.
-    Late,
-    /// A ping is missing, or the job failed or overran. This can outlast a manual resolution.
-    Down,
-    /// Alerts are suspended.
-    Paused,
+vigilmon_model::keyword_enum! {
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum HeartbeatStatus {
+        /// No ping has arrived since creation or resumption.
+        New = "new";
+        /// The last expected ping arrived.
+        Up = "up";
+        /// A ping is overdue but within the grace period.
+        Late = "late";
+        /// A ping is missing, or the job failed or overran. This can outlast a manual resolution.
+        Down = "down";
+        /// Alerts are suspended.
+        Paused = "paused";
+    }
 }
 
 impl HeartbeatStatus {
-    /// All statuses, worst first.
-    pub const ALL: [Self; 5] = [Self::Down, Self::Late, Self::New, Self::Up, Self::Paused];
-
-    /// The name used in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::New => "new",
-            Self::Up => "up",
-            Self::Late => "late",
-            Self::Down => "down",
-            Self::Paused => "paused",
-        }
-    }
-}
-
-impl std::fmt::Display for HeartbeatStatus {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.pad(self.as_str())
-    }
+    /// All statuses, in display order.
+    pub const WORST_FIRST: [Self; 5] = [Self::Down, Self::Late, Self::New, Self::Up, Self::Paused];
 }
 
 impl std::str::FromStr for HeartbeatStatus {
     type Err = vigilmon_model::problem::InvalidWord;
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let found = Self::ALL.into_iter().find(|status| status.as_str() == text);
-        found.ok_or_else(|| vigilmon_model::problem::InvalidWord {
+        Self::from_name(text).ok_or_else(|| vigilmon_model::problem::InvalidWord {
             value: text.to_owned(),
             allowed: "new, up, late, down or paused",
         })

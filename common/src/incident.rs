@@ -15,7 +15,7 @@
 //! | resolved    | commented    | resolved                                 |
 
 use std::collections::BTreeMap;
-use std::fmt;
+use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,6 +24,7 @@ use vigilmon_model::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{OutcomeKind, Reason};
+use vigilmon_model::problem::InvalidWord;
 use vigilmon_model::time::Time;
 use vigilmon_model::trace::CheckTrace;
 
@@ -53,100 +54,101 @@ pub use scheduled::{Scheduled, ScheduledKind, ScheduledRow};
 pub use snapshot::Snapshot;
 pub use up_spans::UpSpans;
 
-/// How widely an incident applies.
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Scope {
-    /// The quorum agrees that the monitor is down.
-    Global,
-    /// Some regions report a sustained failure, but too few for a quorum.
-    Regional,
-    /// A problem in Vigilmon itself, such as a lost region or a failing channel.
-    System,
-}
-
-impl Scope {
-    pub const ALL: [Self; 3] = [Self::Global, Self::Regional, Self::System];
-}
-
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum IncidentStatus {
-    /// Not acknowledged yet.
-    Open,
-    Acknowledged,
-    Resolved,
-}
-
-/// Why an incident ended.
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Resolution {
-    /// Every affected region reported the monitor as up again.
-    Recovered,
-    /// The outage has ended, although regions may still fail.
-    Refuted,
-    /// The incident stopped waiting for regions without a vote, so recovery is unconfirmed.
-    Unobserved,
-    /// Resolved manually.
-    Forced,
-    Paused,
-    Removed,
-    /// None of the affected regions is assigned any more.
-    Reassigned,
-}
-
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum TransitionKind {
-    Opened,
-    /// From regional to global, or from global to global when the outage becomes total.
-    Widened,
-    /// From global to regional.
-    Narrowed,
-    Acknowledged,
-    Commented,
-    /// The monitor changes state too often. Resolution is deferred until it is stable.
-    Flapping,
-    Resolved,
-}
-
-macro_rules! words {
-    ($($name:ident { $($variant:ident = $text:literal,)* })*) => {$(
-        impl $name {
-            /// The name used in all interfaces.
-            #[must_use]
-            pub const fn as_str(self) -> &'static str {
-                match self { $(Self::$variant => $text,)* }
-            }
-        }
-        impl fmt::Display for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.pad(self.as_str())
-            }
-        }
-        impl std::str::FromStr for $name {
-            type Err = vigilmon_model::problem::InvalidWord;
-            fn from_str(text: &str) -> Result<Self, Self::Err> {
-                match text {
-                    $($text => Ok(Self::$variant),)*
-                    _ => Err(vigilmon_model::problem::InvalidWord {
-                        value: text.to_owned(),
-                        allowed: concat!($($text, " ",)*),
-                    }),
-                }
-            }
-        }
-    )*};
-}
-
-words! {
-    Scope { Global = "global", Regional = "regional", System = "system", }
-    IncidentStatus { Open = "open", Acknowledged = "acknowledged", Resolved = "resolved", }
-    Resolution {
-        Recovered = "recovered", Refuted = "refuted", Unobserved = "unobserved",
-        Forced = "forced", Paused = "paused", Removed = "removed", Reassigned = "reassigned",
+vigilmon_model::keyword_enum! {
+    /// How widely an incident applies.
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum Scope {
+        /// The quorum agrees that the monitor is down.
+        Global = "global";
+        /// Some regions report a sustained failure, but too few for a quorum.
+        Regional = "regional";
+        /// A problem in Vigilmon itself, such as a lost region or a failing channel.
+        System = "system";
     }
-    TransitionKind {
-        Opened = "opened", Widened = "widened", Narrowed = "narrowed",
-        Acknowledged = "acknowledged", Commented = "commented", Flapping = "flapping",
-        Resolved = "resolved",
+}
+
+impl FromStr for Scope {
+    type Err = InvalidWord;
+    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+        Self::from_name(text).ok_or_else(|| InvalidWord {
+            value: text.to_owned(),
+            allowed: "global regional system ",
+        })
+    }
+}
+
+vigilmon_model::keyword_enum! {
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum IncidentStatus {
+        /// Not acknowledged yet.
+        Open = "open";
+        Acknowledged = "acknowledged";
+        Resolved = "resolved";
+    }
+}
+
+impl FromStr for IncidentStatus {
+    type Err = InvalidWord;
+    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+        Self::from_name(text).ok_or_else(|| InvalidWord {
+            value: text.to_owned(),
+            allowed: "open acknowledged resolved ",
+        })
+    }
+}
+
+vigilmon_model::keyword_enum! {
+    /// Why an incident ended.
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum Resolution {
+        /// Every affected region reported the monitor as up again.
+        Recovered = "recovered";
+        /// The outage has ended, although regions may still fail.
+        Refuted = "refuted";
+        /// The incident stopped waiting for regions without a vote, so recovery is unconfirmed.
+        Unobserved = "unobserved";
+        /// Resolved manually.
+        Forced = "forced";
+        Paused = "paused";
+        Removed = "removed";
+        /// None of the affected regions is assigned any more.
+        Reassigned = "reassigned";
+    }
+}
+
+impl FromStr for Resolution {
+    type Err = InvalidWord;
+    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+        Self::from_name(text).ok_or_else(|| InvalidWord {
+            value: text.to_owned(),
+            allowed: "recovered refuted unobserved forced paused removed reassigned ",
+        })
+    }
+}
+
+vigilmon_model::keyword_enum! {
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum TransitionKind {
+        Opened = "opened";
+        /// From regional to global, or from global to global when the outage becomes total.
+        Widened = "widened";
+        /// From global to regional.
+        Narrowed = "narrowed";
+        Acknowledged = "acknowledged";
+        Commented = "commented";
+        /// The monitor changes state too often. Resolution is deferred until it is stable.
+        Flapping = "flapping";
+        Resolved = "resolved";
+    }
+}
+
+impl FromStr for TransitionKind {
+    type Err = InvalidWord;
+    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+        Self::from_name(text).ok_or_else(|| InvalidWord {
+            value: text.to_owned(),
+            allowed: "opened widened narrowed acknowledged commented flapping resolved ",
+        })
     }
 }
 
@@ -504,22 +506,28 @@ pub struct Evidence {
     pub heartbeat: Option<HeartbeatFacts>,
 }
 
-/// The state of a region's vote when a transition was decided.
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum VoteState {
-    /// Voted Down.
-    Failing,
-    /// Voted Up.
-    Passing,
-    /// The vote was older than the window, or the region's agents are gone.
-    Stale,
-    /// No vote yet, inconclusive, blind or quarantined.
-    Abstaining,
+vigilmon_model::keyword_enum! {
+    /// The state of a region's vote when a transition was decided.
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum VoteState {
+        /// Voted Down.
+        Failing = "failing";
+        /// Voted Up.
+        Passing = "passing";
+        /// The vote was older than the window, or the region's agents are gone.
+        Stale = "stale";
+        /// No vote yet, inconclusive, blind or quarantined.
+        Abstaining = "abstaining";
+    }
 }
 
-words! {
-    VoteState {
-        Failing = "failing", Passing = "passing", Stale = "stale", Abstaining = "abstaining",
+impl FromStr for VoteState {
+    type Err = InvalidWord;
+    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+        Self::from_name(text).ok_or_else(|| InvalidWord {
+            value: text.to_owned(),
+            allowed: "failing passing stale abstaining ",
+        })
     }
 }
 

@@ -38,8 +38,8 @@ pub use {access::setup_code, operations::server_settings};
 
 pub use vigilmon_model::{
     address, annotations, assertion, certificate, csv, dependency, difference, duration,
-    exposition, form_data, id, identity, join_token, matcher, monitor, name, outcome, plural,
-    problem, proxy, public_url, quorum, rate_limit, rdap, redact, result, scalar, schedule,
+    exposition, form_data, id, identity, join_token, keyword_enum, matcher, monitor, name, outcome,
+    plural, problem, proxy, public_url, quorum, rate_limit, rdap, redact, result, scalar, schedule,
     server_names, session, shell, text, time, time_input, trace, vote,
 };
 pub use vigilmon_model::{percent, phrase, sql_dump, zones};

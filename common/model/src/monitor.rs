@@ -3,7 +3,6 @@
 //! A [`MonitorSpec`] is always valid, because it is created by validating a [`draft`].
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::num::NonZeroU8;
 use std::str::FromStr;
 use std::time::Duration;
@@ -191,31 +190,20 @@ impl Monitor {
     }
 }
 
-/// The urgency of an incident or warning.
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Severity {
-    Info,
-    /// Needs attention the same day.
-    Warning,
-    /// Needs immediate attention.
-    #[default]
-    Critical,
+crate::keyword_enum! {
+    /// The urgency of an incident or warning. Ordered from lowest to highest.
+    #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum Severity {
+        Info = "info";
+        /// Needs attention the same day.
+        Warning = "warning";
+        /// Needs immediate attention.
+        #[default]
+        Critical = "critical";
+    }
 }
 
 impl Severity {
-    /// Every severity, lowest first.
-    pub const ALL: [Self; 3] = [Self::Info, Self::Warning, Self::Critical];
-
-    /// The name used in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Info => "info",
-            Self::Warning => "warning",
-            Self::Critical => "critical",
-        }
-    }
-
     /// The next lower severity, used for regional incidents. `Info` is unchanged.
     #[must_use]
     pub const fn lower(self) -> Self {
@@ -226,23 +214,12 @@ impl Severity {
     }
 }
 
-impl fmt::Display for Severity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
-}
-
 impl FromStr for Severity {
     type Err = InvalidWord;
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        match text {
-            "info" => Ok(Self::Info),
-            "warning" => Ok(Self::Warning),
-            "critical" => Ok(Self::Critical),
-            _ => Err(InvalidWord {
-                value: text.to_owned(),
-                allowed: "critical, warning or info",
-            }),
-        }
+        Self::from_name(text).ok_or_else(|| InvalidWord {
+            value: text.to_owned(),
+            allowed: "critical, warning or info",
+        })
     }
 }

@@ -1,9 +1,10 @@
-//! IDs, names, label text, times and validation errors.
+//! IDs, names, keywords, label text, times and validation errors.
 
 pub mod duration;
 pub mod id;
 pub mod identity;
 pub mod interner;
+mod keyword;
 pub mod matcher;
 pub mod name;
 pub mod problem;

@@ -130,43 +130,25 @@ impl Identity {
     }
 }
 
-/// A member's role in a project, ordered from the most to the least privileged.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum MemberRole {
-    Admin,
-    Editor,
-    Viewer,
+vigilmon_model::keyword_enum! {
+    /// A member's role in a project, ordered from the most to the least privileged.
+    #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+    pub enum MemberRole {
+        Admin = "admin";
+        Editor = "editor";
+        Viewer = "viewer";
+    }
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("the role must be admin, editor or viewer")]
 pub struct InvalidRole;
 
-impl MemberRole {
-    pub const ALL: [Self; 3] = [Self::Admin, Self::Editor, Self::Viewer];
-
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Admin => "admin",
-            Self::Editor => "editor",
-            Self::Viewer => "viewer",
-        }
-    }
-}
-
-impl fmt::Display for MemberRole {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
-}
-
 impl FromStr for MemberRole {
     type Err = InvalidRole;
 
     fn from_str(text: &str) -> Result<Self, InvalidRole> {
-        let matches = |role: &Self| role.as_str().eq_ignore_ascii_case(text.trim());
-        Self::ALL.into_iter().find(matches).ok_or(InvalidRole)
+        Self::from_name(&text.trim().to_ascii_lowercase()).ok_or(InvalidRole)
     }
 }
 
@@ -239,23 +221,12 @@ pub struct Link {
     pub expires_at: Time,
 }
 
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum LinkPurpose {
-    SignUp,
-    /// Anyone can request this link, so it must not replace an operator's.
-    ForgottenPassword,
-    OperatorReset,
-}
-
-impl LinkPurpose {
-    pub const ALL: [Self; 3] = [Self::SignUp, Self::ForgottenPassword, Self::OperatorReset];
-
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::SignUp => "sign_up",
-            Self::ForgottenPassword => "forgotten_password",
-            Self::OperatorReset => "operator_reset",
-        }
+vigilmon_model::keyword_enum! {
+    #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+    pub enum LinkPurpose {
+        SignUp = "sign_up";
+        /// Anyone can request this link, so it must not replace an operator's.
+        ForgottenPassword = "forgotten_password";
+        OperatorReset = "operator_reset";
     }
 }

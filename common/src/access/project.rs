@@ -97,30 +97,19 @@ impl fmt::Display for ProjectName {
     }
 }
 
-/// A named set of limits.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub enum Plan {
-    /// The plan of projects that are created by sign-up.
-    Free,
-    Paid,
-    #[default]
-    Unlimited,
+vigilmon_model::keyword_enum! {
+    /// A named set of limits. Ordered from the lowest limits to none.
+    #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+    pub enum Plan {
+        /// The plan of projects that are created by sign-up.
+        Free = "free";
+        Paid = "paid";
+        #[default]
+        Unlimited = "unlimited";
+    }
 }
 
 impl Plan {
-    /// All plans, from the lowest limits to none.
-    pub const ALL: [Self; 3] = [Self::Free, Self::Paid, Self::Unlimited];
-
-    /// The plan's name in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Free => "free",
-            Self::Paid => "paid",
-            Self::Unlimited => "unlimited",
-        }
-    }
-
     #[must_use]
     pub fn limits(self) -> Limits {
         match self {
@@ -143,19 +132,11 @@ impl Plan {
     }
 }
 
-impl fmt::Display for Plan {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
-}
-
 impl FromStr for Plan {
     type Err = InvalidWord;
 
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        let matches = |plan: &Self| plan.as_str().eq_ignore_ascii_case(text.trim());
-        let found = Self::ALL.into_iter().find(matches);
-        found.ok_or_else(|| InvalidWord {
+        Self::from_name(&text.trim().to_ascii_lowercase()).ok_or_else(|| InvalidWord {
             value: text.to_owned(),
             allowed: "free paid unlimited ",
         })

@@ -15,44 +15,18 @@ use super::region::RegionState;
 use super::{Activity, AgentIssueKind, MonitorState};
 use crate::incident::VoteState;
 
-/// A monitor's overall status.
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Status {
-    Up,
-    /// Up, but slower or closer to expiry than it should be.
-    Degraded,
-    /// A global incident is open, or was resolved manually before the target recovered.
-    Down,
-    /// Too few votes for a verdict, or only failures that have not opened an incident yet.
-    Unknown,
-    Paused,
-}
-
-impl Status {
-    pub const ALL: [Self; 5] = [
-        Self::Up,
-        Self::Degraded,
-        Self::Down,
-        Self::Unknown,
-        Self::Paused,
-    ];
-
-    /// The inverse of `as_str`.
-    #[must_use]
-    pub fn parse(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|status| status.as_str() == name)
-    }
-
-    /// The name used in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Up => "up",
-            Self::Degraded => "degraded",
-            Self::Down => "down",
-            Self::Unknown => "unknown",
-            Self::Paused => "paused",
-        }
+vigilmon_model::keyword_enum! {
+    /// A monitor's overall status.
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum Status {
+        Up = "up";
+        /// Up, but slower or closer to expiry than it should be.
+        Degraded = "degraded";
+        /// A global incident is open, or was resolved manually before the target recovered.
+        Down = "down";
+        /// Too few votes for a verdict, or only failures that have not opened an incident yet.
+        Unknown = "unknown";
+        Paused = "paused";
     }
 }
 

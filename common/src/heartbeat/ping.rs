@@ -67,36 +67,20 @@ impl fmt::Display for Signal {
     }
 }
 
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Method {
-    Get,
-    Head,
-    Post,
-    Put,
-}
-
-impl Method {
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Get => "GET",
-            Self::Head => "HEAD",
-            Self::Post => "POST",
-            Self::Put => "PUT",
-        }
+vigilmon_model::keyword_enum! {
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum Method {
+        Get = "GET";
+        Head = "HEAD";
+        Post = "POST";
+        Put = "PUT";
     }
 }
 
 impl FromStr for Method {
     type Err = ();
     fn from_str(text: &str) -> Result<Self, ()> {
-        match text {
-            "GET" => Ok(Self::Get),
-            "HEAD" => Ok(Self::Head),
-            "POST" => Ok(Self::Post),
-            "PUT" => Ok(Self::Put),
-            _ => Err(()),
-        }
+        Self::from_name(text).ok_or(())
     }
 }
 

@@ -40,20 +40,22 @@ pub struct Group {
     pub regions: Vec<Region>,
 }
 
-/// An attribute of a check that is compared across regions.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Fact {
-    /// The outcome or failure reason.
-    Result,
-    Redirects,
-    Address,
-    /// The address that a DNS check queried.
-    NameServer,
-    Certificate,
-    /// The HTTP status code.
-    Status,
-    /// The phase in which the check failed.
-    Phase,
+vigilmon_model::keyword_enum! {
+    /// An attribute of a check that is compared across regions.
+    #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+    pub enum Fact {
+        /// The outcome or failure reason.
+        Result = "result";
+        Redirects = "redirects";
+        Address = "address";
+        /// The address that a DNS check queried.
+        NameServer = "name_server";
+        Certificate = "certificate";
+        /// The HTTP status code.
+        Status = "status";
+        /// The phase in which the check failed.
+        Phase = "failing_phase";
+    }
 }
 
 /// One fact across all groups.
@@ -108,20 +110,6 @@ impl Incident {
 }
 
 impl Fact {
-    /// The name in JSON and the APIs.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Result => "result",
-            Self::Redirects => "redirects",
-            Self::Address => "address",
-            Self::NameServer => "name_server",
-            Self::Certificate => "certificate",
-            Self::Status => "status",
-            Self::Phase => "failing_phase",
-        }
-    }
-
     /// The label in tables.
     #[must_use]
     pub const fn label(self) -> &'static str {

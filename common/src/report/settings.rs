@@ -20,24 +20,14 @@ use crate::notify::zone::Zone;
 
 const AT_DEFAULT: civil::Time = civil::time(8, 0, 0, 0);
 
-/// The length of a report's period.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Frequency {
-    Daily,
-    /// From Monday.
-    Weekly,
-    Monthly,
-}
-
-impl Frequency {
-    /// The name in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Daily => "daily",
-            Self::Weekly => "weekly",
-            Self::Monthly => "monthly",
-        }
+vigilmon_model::keyword_enum! {
+    /// The length of a report's period.
+    #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+    pub enum Frequency {
+        Daily = "daily";
+        /// From Monday.
+        Weekly = "weekly";
+        Monthly = "monthly";
     }
 }
 

@@ -140,36 +140,17 @@ impl fmt::Display for Accent {
     }
 }
 
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub enum Language {
-    #[default]
-    English,
-    German,
-    French,
-    Spanish,
-    /// Simplified Chinese.
-    Chinese,
-}
-
-impl Language {
-    pub const ALL: [Self; 5] = [
-        Self::English,
-        Self::German,
-        Self::French,
-        Self::Spanish,
-        Self::Chinese,
-    ];
-
-    /// The BCP 47 language tag.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::English => "en",
-            Self::German => "de",
-            Self::French => "fr",
-            Self::Spanish => "es",
-            Self::Chinese => "zh",
-        }
+vigilmon_model::keyword_enum! {
+    /// The names are BCP 47 language tags.
+    #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+    pub enum Language {
+        #[default]
+        English = "en";
+        German = "de";
+        French = "fr";
+        Spanish = "es";
+        /// Simplified Chinese.
+        Chinese = "zh";
     }
 }
 
@@ -177,9 +158,7 @@ impl std::str::FromStr for Language {
     type Err = InvalidWord;
 
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        let mut all = Self::ALL.into_iter();
-        let found = all.find(|language| language.as_str().eq_ignore_ascii_case(text.trim()));
-        found.ok_or_else(|| InvalidWord {
+        Self::from_name(&text.trim().to_ascii_lowercase()).ok_or_else(|| InvalidWord {
             value: text.to_owned(),
             allowed: "en, de, fr, es or zh",
         })

@@ -22,36 +22,17 @@ pub struct Post {
     pub text: String,
 }
 
-/// The stage of the problem that a post describes.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum PostStatus {
-    /// The cause is not known yet.
-    Investigating,
-    /// The cause is known.
-    Identified,
-    /// A fix is in place and is being monitored.
-    Monitoring,
-    Resolved,
-}
-
-impl PostStatus {
-    /// All statuses, in their usual order.
-    pub const ALL: [Self; 4] = [
-        Self::Investigating,
-        Self::Identified,
-        Self::Monitoring,
-        Self::Resolved,
-    ];
-
-    /// The name in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Investigating => "investigating",
-            Self::Identified => "identified",
-            Self::Monitoring => "monitoring",
-            Self::Resolved => "resolved",
-        }
+vigilmon_model::keyword_enum! {
+    /// The stage of the problem that a post describes. The variants are in their usual order.
+    #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+    pub enum PostStatus {
+        /// The cause is not known yet.
+        Investigating = "investigating";
+        /// The cause is known.
+        Identified = "identified";
+        /// A fix is in place and is being monitored.
+        Monitoring = "monitoring";
+        Resolved = "resolved";
     }
 }
 

@@ -5,35 +5,24 @@ use vigilmon_model::time::Time;
 use crate::incident::Incident;
 use crate::uptime::{Span, Spans};
 
-/// The status of an entry or a page. A greater value is worse.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum PublicStatus {
-    Up,
-    /// Paused, or cannot be evaluated.
-    Unknown,
-    /// Down or degraded during a maintenance window.
-    Maintenance,
-    /// Slow, up while flapping, or the page has an open notice.
-    Degraded,
-    /// Some entries are down, but not all. Only pages have this status.
-    Partial,
-    Down,
+vigilmon_model::keyword_enum! {
+    /// The status of an entry or a page. A greater value is worse.
+    #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+    pub enum PublicStatus {
+        Up = "up";
+        /// Paused, or cannot be evaluated.
+        Unknown = "unknown";
+        /// Down or degraded during a maintenance window.
+        Maintenance = "maintenance";
+        /// Slow, up while flapping, or the page has an open notice.
+        Degraded = "degraded";
+        /// Some entries are down, but not all. Only pages have this status.
+        Partial = "partial";
+        Down = "down";
+    }
 }
 
 impl PublicStatus {
-    /// Its name in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Up => "up",
-            Self::Unknown => "unknown",
-            Self::Maintenance => "maintenance",
-            Self::Degraded => "degraded",
-            Self::Partial => "partial",
-            Self::Down => "down",
-        }
-    }
-
     /// The status of a page: that of its worst entry, and at least degraded while a notice is open.
     #[must_use]
     pub fn of_all(entries: &[Self], has_open_notice: bool) -> Self {

@@ -94,28 +94,17 @@ pub enum SubscriberChange {
     RemoveLedger,
 }
 
-/// Why a request to subscribe has no effect. The visitor is never shown the reason.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum DropReason {
-    AlreadyConfirmed,
-    /// The address was sent a confirmation email in the last hour.
-    AddressLimit,
-    /// The page has reached [`CONFIRMATIONS_PER_HOUR`].
-    PageLimit,
-    /// The page has [`SUBSCRIBERS_MAX`] confirmed subscribers.
-    PageFull,
-}
-
-impl DropReason {
-    /// The label value in metrics.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::AlreadyConfirmed => "already_confirmed",
-            Self::AddressLimit => "address_limit",
-            Self::PageLimit => "page_limit",
-            Self::PageFull => "page_full",
-        }
+vigilmon_model::keyword_enum! {
+    /// Why a request to subscribe has no effect. The visitor is never shown the reason.
+    #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+    pub enum DropReason {
+        AlreadyConfirmed = "already_confirmed";
+        /// The address was sent a confirmation email in the last hour.
+        AddressLimit = "address_limit";
+        /// The page has reached [`CONFIRMATIONS_PER_HOUR`].
+        PageLimit = "page_limit";
+        /// The page has [`SUBSCRIBERS_MAX`] confirmed subscribers.
+        PageFull = "page_full";
     }
 }
 

@@ -413,17 +413,19 @@ pub struct IncomingKey {
     pub previous_digest: Option<[u8; 32]>,
 }
 
-/// The permissions of an API token.
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Role {
-    /// Full access.
-    Admin,
-    /// Everything except administration, such as tokens and agents.
-    Editor,
-    /// Read-only access.
-    Viewer,
-    /// Can only send heartbeat pings.
-    Ingest,
+vigilmon_common::keyword_enum! {
+    /// The permissions of an API token.
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum Role {
+        /// Full access.
+        Admin = "admin";
+        /// Everything except administration, such as tokens and agents.
+        Editor = "editor";
+        /// Read-only access.
+        Viewer = "viewer";
+        /// Can only send heartbeat pings.
+        Ingest = "ingest";
+    }
 }
 
 impl From<MemberRole> for Role {
@@ -432,19 +434,6 @@ impl From<MemberRole> for Role {
             MemberRole::Admin => Self::Admin,
             MemberRole::Editor => Self::Editor,
             MemberRole::Viewer => Self::Viewer,
-        }
-    }
-}
-
-impl Role {
-    /// The role's name in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Admin => "admin",
-            Self::Editor => "editor",
-            Self::Viewer => "viewer",
-            Self::Ingest => "ingest",
         }
     }
 }

@@ -411,39 +411,19 @@ pub struct KeptMessage {
     pub region_names: BTreeMap<Region, String>,
 }
 
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum DeliveryResult {
-    /// The recipient accepted the notification.
-    Sent,
-    /// The attempt failed and will be retried.
-    Failed,
-    /// Delivery was abandoned.
-    Dead,
-    /// The notification was deliberately not sent.
-    Suppressed,
-    /// A later notification replaced this one.
-    Superseded,
-}
-
-impl DeliveryResult {
-    pub const ALL: [Self; 5] = [
-        Self::Sent,
-        Self::Failed,
-        Self::Dead,
-        Self::Suppressed,
-        Self::Superseded,
-    ];
-
-    /// The name used in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Sent => "sent",
-            Self::Failed => "failed",
-            Self::Dead => "dead",
-            Self::Suppressed => "suppressed",
-            Self::Superseded => "superseded",
-        }
+vigilmon_common::keyword_enum! {
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum DeliveryResult {
+        /// The recipient accepted the notification.
+        Sent = "sent";
+        /// The attempt failed and will be retried.
+        Failed = "failed";
+        /// Delivery was abandoned.
+        Dead = "dead";
+        /// The notification was deliberately not sent.
+        Suppressed = "suppressed";
+        /// A later notification replaced this one.
+        Superseded = "superseded";
     }
 }
 

@@ -32,35 +32,22 @@ pub const RETENTION: Duration = Duration::from_hours(30 * 24);
 /// The ID of an object of any type.
 pub type ObjectId = [u8; 16];
 
-/// The types of objects whose changes are recorded.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum ObjectKind {
-    Monitor,
-    Heartbeat,
-    Channel,
-    Route,
-    StatusPage,
-    Silence,
-    Maintenance,
-    Objective,
+vigilmon_common::keyword_enum! {
+    /// The types of objects whose changes are recorded. The names are those in the steps of a plan.
+    #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+    pub enum ObjectKind {
+        Monitor = "monitor";
+        Heartbeat = "heartbeat";
+        Channel = "channel";
+        Route = "route";
+        StatusPage = "status page";
+        Silence = "silence";
+        Maintenance = "maintenance";
+        Objective = "objective";
+    }
 }
 
 impl ObjectKind {
-    /// The type as the steps of a plan specify it.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Monitor => "monitor",
-            Self::Heartbeat => "heartbeat",
-            Self::Channel => "channel",
-            Self::Route => "route",
-            Self::StatusPage => "status page",
-            Self::Silence => "silence",
-            Self::Maintenance => "maintenance",
-            Self::Objective => "objective",
-        }
-    }
-
     /// An object of this type, as messages refer to it.
     #[must_use]
     pub fn label(self, name: &str) -> String {

@@ -166,10 +166,9 @@ fn step_to_wire(step: &StepResult) -> v1::StepResult {
 
 fn step_from_wire(wire: &v1::StepResult) -> Result<StepResult, InvalidMessage> {
     let name = &wire.name[..wire.name.floor_char_boundary(STEP_NAME_MAX)];
-    let mut kinds = OutcomeKind::ALL.into_iter();
     let step = StepResult {
         name: name.replace(char::is_control, " "),
-        outcome: kinds.find(|kind| kind.as_str() == wire.outcome),
+        outcome: OutcomeKind::from_name(&wire.outcome),
         status_code: status_code("StepResult", wire.status_code)?,
         took: wire.latency_us.map(Duration::from_micros),
     };

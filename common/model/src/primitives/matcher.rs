@@ -11,27 +11,19 @@ const QUOTES: [char; 2] = ['"', '\''];
 /// Next to an operator, these indicate a mistyped one, such as `==` or `~=`.
 const OPERATOR_CHARS: [char; 2] = ['=', '~'];
 
-/// How a matcher compares the value of a label.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Operator {
-    Equal,
-    NotEqual,
-    /// A regular expression matches the whole value.
-    Regex,
-    NotRegex,
+crate::keyword_enum! {
+    /// How a matcher compares the value of a label.
+    #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+    pub enum Operator {
+        Equal = "=";
+        NotEqual = "!=";
+        /// A regular expression matches the whole value.
+        Regex = "=~";
+        NotRegex = "!~";
+    }
 }
 
 impl Operator {
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Equal => "=",
-            Self::NotEqual => "!=",
-            Self::Regex => "=~",
-            Self::NotRegex => "!~",
-        }
-    }
-
     #[must_use]
     pub const fn is_regex(self) -> bool {
         matches!(self, Self::Regex | Self::NotRegex)

@@ -174,23 +174,14 @@ pub struct Gap {
     pub why: GapReason,
 }
 
-/// Why slots have no result.
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum GapReason {
-    /// The agent's result buffer was full.
-    Overflow,
-    /// The agent could not start the checks in time.
-    Missed,
-}
-
-impl GapReason {
-    /// The label in logs and metrics.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Overflow => "overflow",
-            Self::Missed => "missed",
-        }
+crate::keyword_enum! {
+    /// Why slots have no result.
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum GapReason {
+        /// The agent's result buffer was full.
+        Overflow = "overflow";
+        /// The agent could not start the checks in time.
+        Missed = "missed";
     }
 }
 

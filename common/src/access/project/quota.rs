@@ -17,61 +17,32 @@ use super::{Limits, Project};
 const DAY: Duration = Duration::from_hours(24);
 const RAISE_LIMIT: &str = "ask an operator for a plan with a higher limit";
 
-/// A type of resource whose number is limited.
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Resource {
-    /// Monitors and heartbeats together, including paused ones.
-    Monitors,
-    StatusPages,
-    /// Channels, including disabled ones.
-    Channels,
-    Routes,
-    /// Silences and maintenance windows that have not ended.
-    Silences,
-    /// API tokens that are neither revoked nor expired.
-    ApiTokens,
-    /// Agent tokens that are neither revoked nor expired.
-    AgentTokens,
-    /// The project's own regions.
-    Regions,
-    /// Agents that are not revoked, whether or not they are connected.
-    Agents,
-    /// Members and pending invitations together.
-    Members,
+vigilmon_model::keyword_enum! {
+    /// A type of resource whose number is limited. The variants are in display order.
+    #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+    pub enum Resource {
+        /// Monitors and heartbeats together, including paused ones.
+        Monitors = "monitors";
+        StatusPages = "status_pages";
+        /// Channels, including disabled ones.
+        Channels = "channels";
+        Routes = "routes";
+        /// Silences and maintenance windows that have not ended.
+        Silences = "silences";
+        /// API tokens that are neither revoked nor expired.
+        ApiTokens = "api_tokens";
+        /// Agent tokens that are neither revoked nor expired.
+        AgentTokens = "agent_tokens";
+        /// The project's own regions.
+        Regions = "regions";
+        /// Agents that are not revoked, whether or not they are connected.
+        Agents = "agents";
+        /// Members and pending invitations together.
+        Members = "members";
+    }
 }
 
 impl Resource {
-    /// All types, in display order.
-    pub const ALL: [Self; 10] = [
-        Self::Monitors,
-        Self::StatusPages,
-        Self::Channels,
-        Self::Routes,
-        Self::Silences,
-        Self::ApiTokens,
-        Self::AgentTokens,
-        Self::Regions,
-        Self::Agents,
-        Self::Members,
-    ];
-
-    /// Its identifier in APIs.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Monitors => "monitors",
-            Self::StatusPages => "status_pages",
-            Self::Channels => "channels",
-            Self::Routes => "routes",
-            Self::Silences => "silences",
-            Self::ApiTokens => "api_tokens",
-            Self::AgentTokens => "agent_tokens",
-            Self::Regions => "regions",
-            Self::Agents => "agents",
-            Self::Members => "members",
-        }
-    }
-
     /// Its heading in a table.
     #[must_use]
     pub const fn label(self) -> &'static str {

@@ -29,15 +29,17 @@ pub struct Onset {
     reason: (ReasonCode, Option<u16>),
 }
 
-/// What two incidents have in common besides their start, the closest relation first.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Relation {
-    /// Their targets are on one host.
-    SameHost,
-    /// They opened with the same reason code and HTTP status.
-    SameReason,
-    /// Nothing.
-    SameTime,
+vigilmon_model::keyword_enum! {
+    /// What two incidents have in common besides their start, the closest relation first.
+    #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+    pub enum Relation {
+        /// Their targets are on one host.
+        SameHost = "same_host";
+        /// They opened with the same reason code and HTTP status.
+        SameReason = "same_reason";
+        /// Nothing.
+        SameTime = "same_time";
+    }
 }
 
 /// The incidents of other monitors and heartbeats that began within [`CONCURRENT_WINDOW`].
@@ -95,18 +97,6 @@ impl Onset {
             Relation::SameReason
         } else {
             Relation::SameTime
-        }
-    }
-}
-
-impl Relation {
-    /// The name used in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::SameHost => "same_host",
-            Self::SameReason => "same_reason",
-            Self::SameTime => "same_time",
         }
     }
 }

@@ -25,15 +25,18 @@ pub struct AuditRecord<'a> {
     pub detail: &'a str,
 }
 
-/// What happened to the monitor or heartbeat.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum EditKind {
-    /// It was created.
-    Created,
-    /// Its settings were edited.
-    Edited,
-    /// It was saved without a known audit log entry, so it may only have been paused or resumed.
-    Changed,
+vigilmon_model::keyword_enum! {
+    /// What happened to the monitor or heartbeat.
+    #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+    pub enum EditKind {
+        /// It was created.
+        Created = "created";
+        /// Its settings were edited.
+        Edited = "edited";
+        /// It was saved without a known audit log entry, so it may only have been paused or
+        /// resumed.
+        Changed = "changed";
+    }
 }
 
 /// A change of the monitor or heartbeat shortly before the first failure.
@@ -49,18 +52,6 @@ pub struct Edit {
     pub by: Option<String>,
     /// The names of the changed settings, if known.
     pub settings: Option<String>,
-}
-
-impl EditKind {
-    /// The name used in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Created => "created",
-            Self::Edited => "edited",
-            Self::Changed => "changed",
-        }
-    }
 }
 
 impl Edit {

@@ -45,7 +45,8 @@ pub(crate) async fn list_page(
         let directory = ctx.directory();
         let statuses = ctx.heartbeat_statuses().read();
         let status = |id: MonitorId| Some(wire(statuses.get(&id)?.status));
-        let counts = HeartbeatStatus::ALL.map(|it| (wire(it), ctx.heartbeat_statuses().count(it)));
+        let counts =
+            HeartbeatStatus::WORST_FIRST.map(|it| (wire(it), ctx.heartbeat_statuses().count(it)));
         let total = filter.count(&directory, &counts, status, |it| it.heartbeat_count);
         let total = total.unwrap_or(directory.heartbeat_count());
         let later = directory.heartbeats_after(page.after());

@@ -5,22 +5,13 @@
 /// The path that all routes are below.
 pub(super) const PREFIX: &str = "/api/v1";
 
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Verb {
-    Get,
-    Post,
-    Patch,
-    Delete,
-}
-
-impl Verb {
-    pub(super) const fn as_str(self) -> &'static str {
-        match self {
-            Self::Get => "GET",
-            Self::Post => "POST",
-            Self::Patch => "PATCH",
-            Self::Delete => "DELETE",
-        }
+vigilmon_common::keyword_enum! {
+    #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+    pub(super) enum Verb {
+        Get = "GET";
+        Post = "POST";
+        Patch = "PATCH";
+        Delete = "DELETE";
     }
 }
 

@@ -87,7 +87,7 @@ impl Metrics {
             let labels = StatusLabel { status };
             self.monitors.get_or_create(&labels).set(count);
         }
-        for status in HeartbeatStatus::ALL {
+        for status in HeartbeatStatus::WORST_FIRST {
             let count = count(&snapshot.heartbeats, &status);
             let status = status.as_str();
             let labels = StatusLabel { status };

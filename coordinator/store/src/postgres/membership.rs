@@ -54,23 +54,15 @@ pub struct Cluster {
     pub abandoned_for: Duration,
 }
 
-/// Whether coordinators may use a database.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Status {
-    Open,
-    /// A copy into the database is in progress or was interrupted.
-    Copying,
-    /// The data was moved to a data directory.
-    Moved,
-}
-
-impl Status {
-    const fn as_str(self) -> &'static str {
-        match self {
-            Self::Open => "open",
-            Self::Copying => "copying",
-            Self::Moved => "moved",
-        }
+vigilmon_common::keyword_enum! {
+    /// Whether coordinators may use a database.
+    #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+    pub enum Status {
+        Open = "open";
+        /// A copy into the database is in progress or was interrupted.
+        Copying = "copying";
+        /// The data was moved to a data directory.
+        Moved = "moved";
     }
 }
 
@@ -142,16 +134,13 @@ impl Membership {
                 },
             );
         }
-        let mut statuses = [Status::Open, Status::Copying].into_iter();
         Ok(Cluster {
             lease: StoredLease {
                 term: row.int("term"),
                 holder: row.flag("held").then(|| identity(row)),
                 format: format(row),
             },
-            status: statuses
-                .find(|one| one.as_str() == row.text("status"))
-                .unwrap_or(Status::Moved),
+            status: Status::from_name(row.text("status")).unwrap_or(Status::Moved),
             keys: row.bytes("keys").to_vec(),
             context: row.bytes("context").to_vec(),
             running: row.int("running"),

@@ -131,8 +131,7 @@ impl Stored for Link {
     }
 
     fn from_message(m: pb::AccountLink) -> Result<Self, Invalid> {
-        let mut purposes = LinkPurpose::ALL.into_iter();
-        let purpose = purposes.find(|it| it.as_str() == m.purpose);
+        let purpose = LinkPurpose::from_name(&m.purpose);
         Ok(Self {
             digest: digest(&m.digest)?,
             email: parse_field(&m.email)?,

@@ -122,8 +122,7 @@ impl Stored for ApiTokenRecord {
     }
 
     fn from_message(m: pb::ApiToken) -> Result<Self, Invalid> {
-        let roles = [Role::Admin, Role::Editor, Role::Viewer, Role::Ingest];
-        let role = roles.into_iter().find(|r| r.as_str() == m.role);
+        let role = Role::from_name(&m.role);
         Ok(Self {
             id: id(&m.id, TokenId::from_bytes)?,
             digest: digest(&m.digest)?,

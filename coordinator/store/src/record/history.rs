@@ -132,8 +132,7 @@ impl Stored for DeliveryRecord {
     }
 
     fn from_message(m: pb::Delivery) -> Result<Self, Invalid> {
-        let mut results = DeliveryResult::ALL.into_iter();
-        let result = results.find(|r| r.as_str() == m.result);
+        let result = DeliveryResult::from_name(&m.result);
         let incident = m.incident.map(|i| id(&i, IncidentId::from_bytes));
         Ok(Self {
             row: m.row,

@@ -390,10 +390,7 @@ fn region_evidence(m: pb::RegionEvidence) -> Result<RegionEvidence, Invalid> {
 }
 
 fn outcome(text: &str) -> Result<OutcomeKind, Invalid> {
-    use OutcomeKind::{Degraded, Down, Inconclusive, Up};
-    let known = [Up, Degraded, Down, Inconclusive];
-    let found = known.into_iter().find(|o| o.as_str() == text);
-    found.ok_or_else(|| Invalid(format!("`{text}` is not a valid outcome")))
+    OutcomeKind::from_name(text).ok_or_else(|| Invalid(format!("`{text}` is not a valid outcome")))
 }
 
 fn scheduled_message(row: &ScheduledRow) -> pb::ScheduledRow {

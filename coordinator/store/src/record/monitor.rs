@@ -253,7 +253,7 @@ pub(super) fn durable(
     };
     let regions =
         |names: &[String]| -> Result<Vec<_>, _> { names.iter().map(|name| region(name)).collect() };
-    let last_status = Status::parse(&m.status).map(|status| LastStatus {
+    let last_status = Status::from_name(&m.status).map(|status| LastStatus {
         status,
         since: time(m.status_since_ms),
     });

@@ -27,8 +27,7 @@ impl Stored for ChannelReport {
     }
 
     fn from_message(m: pb::ChannelReport) -> Result<Self, Invalid> {
-        let all = [Frequency::Daily, Frequency::Weekly, Frequency::Monthly];
-        let every = all.into_iter().find(|it| it.as_str() == m.every);
+        let every = Frequency::from_name(&m.every);
         let target = |text: &str| required(Target::parse(text), "valid target");
         Ok(Self {
             settings: ReportSettings {

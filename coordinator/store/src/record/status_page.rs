@@ -164,8 +164,7 @@ pub(super) fn post_message(page: StatusPageId, post: &Post) -> pb::Post {
 /// Decodes a post and the ID of its page.
 pub(super) fn post(value: &[u8]) -> Result<(StatusPageId, Post), Invalid> {
     let m: pb::Post = unframe(value)?;
-    let mut all = PostStatus::ALL.into_iter();
-    let status = all.find(|status| status.as_str() == m.status);
+    let status = PostStatus::from_name(&m.status);
     let post = Post {
         number: m.number,
         at: time(m.at_ms),

@@ -50,7 +50,7 @@ fn spans() -> impl Strategy<Value = Duration> {
 }
 
 fn reasons() -> impl Strategy<Value = Reason> {
-    let code = prop::sample::select(ReasonCode::ALL);
+    let code = prop::sample::select(ReasonCode::ALL.to_vec());
     let parts = (code, ".{0,40}", prop::option::of(any::<u16>()));
     parts.prop_map(|(code, text, status_code)| Reason {
         code,

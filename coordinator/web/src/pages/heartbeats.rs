@@ -20,17 +20,18 @@ use crate::pages::components::list::{
 use crate::pages::components::params::Params;
 use crate::pages::components::{schedule, uptime};
 
-const STATUSES: [&str; HeartbeatStatus::ALL.len()] = ["down", "late", "new", "up", "paused"];
+const STATUSES: [&str; HeartbeatStatus::WORST_FIRST.len()] =
+    ["down", "late", "new", "up", "paused"];
 static LIST: ListConfig = ListConfig {
     path: "/heartbeats",
     statuses: &STATUSES,
 };
 
-/// How many heartbeats there are of each status, in the order of [`HeartbeatStatus::ALL`].
+/// How many heartbeats there are of each status, in the order of [`HeartbeatStatus::WORST_FIRST`].
 pub(super) type Counts = [usize; STATUSES.len()];
 
 pub(super) fn counts(ctx: &Viewer) -> Counts {
-    HeartbeatStatus::ALL.map(|status| ctx.heartbeat_statuses().count(status))
+    HeartbeatStatus::WORST_FIRST.map(|status| ctx.heartbeat_statuses().count(status))
 }
 
 /// The number of heartbeats that are down or late.
@@ -239,7 +240,7 @@ mod tests {
 
     #[test]
     fn status_names_are_ordered_worst_first() {
-        for (place, status) in HeartbeatStatus::ALL.into_iter().enumerate() {
+        for (place, status) in HeartbeatStatus::WORST_FIRST.into_iter().enumerate() {
             assert_eq!(STATUSES[place], status.as_str());
             assert_eq!(rank(status), place);
         }

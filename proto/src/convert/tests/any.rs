@@ -44,7 +44,7 @@ fn monitor() -> impl Strategy<Value = MonitorId> {
 }
 
 fn reason() -> impl Strategy<Value = Reason> {
-    let code = proptest::sample::select(ReasonCode::ALL);
+    let code = proptest::sample::select(ReasonCode::ALL.to_vec());
     (code, "[ -~ä]{0,40}", option::of(100..1000_u16)).prop_map(|(code, text, status)| Reason {
         status_code: status,
         ..Reason::new(code, text)

@@ -244,36 +244,23 @@ impl Check for DnsSpec {
     }
 }
 
-/// The transport of the initial query. A truncated UDP response is always retried over TCP.
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub enum Transport {
-    #[default]
-    Udp,
-    Tcp,
-}
-
-impl Transport {
-    /// The name used in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Udp => "udp",
-            Self::Tcp => "tcp",
-        }
+crate::keyword_enum! {
+    /// The transport of the initial query. A truncated UDP response is always retried over TCP.
+    #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+    pub enum Transport {
+        #[default]
+        Udp = "udp";
+        Tcp = "tcp";
     }
 }
 
 impl FromStr for Transport {
     type Err = InvalidWord;
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        match text.trim().to_ascii_lowercase().as_str() {
-            "udp" => Ok(Self::Udp),
-            "tcp" => Ok(Self::Tcp),
-            _ => Err(InvalidWord {
-                value: excerpt(text),
-                allowed: "udp or tcp",
-            }),
-        }
+        Self::from_name(&text.trim().to_ascii_lowercase()).ok_or_else(|| InvalidWord {
+            value: excerpt(text),
+            allowed: "udp or tcp",
+        })
     }
 }
 

@@ -37,24 +37,16 @@ pub struct OAuthDraft {
     pub auth: ClientAuth,
 }
 
-/// How the client authenticates to the token endpoint.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub enum ClientAuth {
-    /// HTTP Basic authentication (`client_secret_basic`).
-    #[default]
-    Basic,
-    /// Form fields (`client_secret_post`).
-    Body,
-}
-
-impl ClientAuth {
-    /// The value of `--oauth-auth`.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Basic => "basic",
-            Self::Body => "body",
-        }
+crate::keyword_enum! {
+    /// How the client authenticates to the token endpoint. The names are the values of
+    /// `--oauth-auth`.
+    #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+    pub enum ClientAuth {
+        /// HTTP Basic authentication (`client_secret_basic`).
+        #[default]
+        Basic = "basic";
+        /// Form fields (`client_secret_post`).
+        Body = "body";
     }
 }
 

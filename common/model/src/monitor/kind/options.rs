@@ -501,14 +501,16 @@ impl FromStr for ConnectTo {
     }
 }
 
-/// The IP version used to reach a target.
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub enum IpFamily {
-    /// Whichever connects first.
-    #[default]
-    Any,
-    V4,
-    V6,
+crate::keyword_enum! {
+    /// The IP version used to reach a target.
+    #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+    pub enum IpFamily {
+        /// Whichever connects first.
+        #[default]
+        Any = "any";
+        V4 = "4";
+        V6 = "6";
+    }
 }
 
 impl IpFamily {
@@ -520,29 +522,14 @@ impl IpFamily {
             Self::V6 => ip.is_ipv6(),
         }
     }
-
-    /// The name used in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Any => "any",
-            Self::V4 => "4",
-            Self::V6 => "6",
-        }
-    }
 }
 
 impl FromStr for IpFamily {
     type Err = InvalidWord;
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        match text {
-            "any" => Ok(Self::Any),
-            "4" => Ok(Self::V4),
-            "6" => Ok(Self::V6),
-            _ => Err(InvalidWord {
-                value: excerpt(text),
-                allowed: "any, 4 or 6",
-            }),
-        }
+        Self::from_name(text).ok_or_else(|| InvalidWord {
+            value: excerpt(text),
+            allowed: "any, 4 or 6",
+        })
     }
 }

@@ -173,7 +173,7 @@ impl Series {
             Status::ALL.map(|status| (name, status.as_str(), state.status() == status.into()))
         });
         let heartbeats = self.heartbeats.iter().flat_map(|(name, state)| {
-            HeartbeatStatus::ALL
+            HeartbeatStatus::WORST_FIRST
                 .map(|status| (name, status.as_str(), state.status() == status.into()))
         });
         monitors

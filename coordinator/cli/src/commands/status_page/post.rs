@@ -83,8 +83,7 @@ pub(super) async fn run(args: &PostArgs, client: &Client, format: Format) -> Res
 
 async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Failure> {
     let status = args.status.as_deref().unwrap_or_default();
-    let named = |one: &PostStatus| one.as_str().eq_ignore_ascii_case(status);
-    let status = PostStatus::ALL.into_iter().find(named);
+    let status = PostStatus::from_name(&status.to_ascii_lowercase());
     let [start_time, end_time] = args.period.times()?;
     let request = v1::CreatePostRequest {
         project: client.project.clone(),

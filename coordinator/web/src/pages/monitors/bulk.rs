@@ -41,40 +41,19 @@ const SELECTED_MAX: usize = 200;
 /// No change starts after this time, so that the result is reported before the request times out.
 const TIME_LIMIT: Duration = Duration::from_secs(7);
 
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Action {
-    Edit,
-    Pause,
-    Resume,
-    Silence,
-    Label,
-    Delete,
+vigilmon_common::keyword_enum! {
+    #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+    enum Action {
+        Edit = "edit";
+        Pause = "pause";
+        Resume = "resume";
+        Silence = "silence";
+        Label = "label";
+        Delete = "delete";
+    }
 }
 
 impl Action {
-    fn parse(text: &str) -> Option<Self> {
-        let all = [
-            Self::Edit,
-            Self::Pause,
-            Self::Resume,
-            Self::Silence,
-            Self::Label,
-            Self::Delete,
-        ];
-        all.into_iter().find(|action| action.as_str() == text)
-    }
-
-    const fn as_str(self) -> &'static str {
-        match self {
-            Self::Edit => "edit",
-            Self::Pause => "pause",
-            Self::Resume => "resume",
-            Self::Silence => "silence",
-            Self::Label => "label",
-            Self::Delete => "delete",
-        }
-    }
-
     const fn imperative(self) -> &'static str {
         match self {
             Self::Edit => "Edit",
@@ -373,7 +352,7 @@ pub(crate) async fn form(
     Query(sent): Query<Vec<(String, String)>>,
 ) -> Response {
     let values = FormValues::from_pairs(sent);
-    let action = Action::parse(values.one("do")).filter(|action| action.has_form());
+    let action = Action::from_name(values.one("do")).filter(|action| action.has_form());
     if let (Some(action), Ok(ctx)) = (action, Editor::try_from(&viewer)) {
         let (batch, problems) = Batch::selected(&ctx, action, &values);
         if !batch.pending.is_empty() || !problems.is_empty() {
@@ -403,7 +382,7 @@ pub(crate) async fn submit(
     render_mode: RenderMode,
     values: FormValues,
 ) -> PageResult {
-    let Some(action) = Action::parse(values.one("do")) else {
+    let Some(action) = Action::from_name(values.one("do")) else {
         return Ok(unknown("action"));
     };
     let (mut batch, mut problems) = Batch::selected(&ctx, action, &values);

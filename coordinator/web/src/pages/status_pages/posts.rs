@@ -166,7 +166,7 @@ impl PostForm {
 
     /// Selects the status of the open notice with the form's title, unless the form has one.
     pub(super) fn preselect_status(&mut self, open: &[NoticeRow]) {
-        if PostStatus::ALL.iter().all(|it| it.as_str() != self.status) {
+        if PostStatus::from_name(&self.status).is_none() {
             let notice = open.iter().find(|it| it.title == self.title);
             let status = notice.map_or(PostStatus::Investigating.as_str(), |it| it.status);
             status.clone_into(&mut self.status);
@@ -235,8 +235,7 @@ pub(crate) async fn add(
     let mut problems = Problems::none();
     let period = form.period.as_mut();
     let period = period.map(|it| backdated::read(it, &values, ctx.now(), &mut problems));
-    let mut known = PostStatus::ALL.into_iter();
-    let status = known.find(|status| status.as_str() == form.status);
+    let status = PostStatus::from_name(&form.status);
     // The API reports an unknown status together with the other problems.
     let post = v1::StatusPagePost {
         status: status.map_or(0, |status| v1::PostStatus::from(status).into()),

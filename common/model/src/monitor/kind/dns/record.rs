@@ -10,29 +10,31 @@ use url::Host;
 use crate::problem::InvalidWord;
 use crate::text::excerpt;
 
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub enum Record {
-    /// IPv4 addresses.
-    #[default]
-    A,
-    /// IPv6 addresses.
-    Aaaa,
-    /// The CAs that may issue certificates.
-    Caa,
-    /// The canonical name of an alias.
-    Cname,
-    /// Mail servers.
-    Mx,
-    /// Name servers.
-    Ns,
-    /// Reverse lookups.
-    Ptr,
-    /// The zone's serial number and timers.
-    Soa,
-    /// Service locations.
-    Srv,
-    /// Texts, such as SPF and DKIM.
-    Txt,
+crate::keyword_enum! {
+    #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+    pub enum Record {
+        /// IPv4 addresses.
+        #[default]
+        A = "A";
+        /// IPv6 addresses.
+        Aaaa = "AAAA";
+        /// The CAs that may issue certificates.
+        Caa = "CAA";
+        /// The canonical name of an alias.
+        Cname = "CNAME";
+        /// Mail servers.
+        Mx = "MX";
+        /// Name servers.
+        Ns = "NS";
+        /// Reverse lookups.
+        Ptr = "PTR";
+        /// The zone's serial number and timers.
+        Soa = "SOA";
+        /// Service locations.
+        Srv = "SRV";
+        /// Texts, such as SPF and DKIM.
+        Txt = "TXT";
+    }
 }
 
 /// A field of a record's data.
@@ -49,36 +51,6 @@ enum Part {
 }
 
 impl Record {
-    pub const ALL: [Self; 10] = [
-        Self::A,
-        Self::Aaaa,
-        Self::Caa,
-        Self::Cname,
-        Self::Mx,
-        Self::Ns,
-        Self::Ptr,
-        Self::Soa,
-        Self::Srv,
-        Self::Txt,
-    ];
-
-    /// The name used in all interfaces.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::A => "A",
-            Self::Aaaa => "AAAA",
-            Self::Caa => "CAA",
-            Self::Cname => "CNAME",
-            Self::Mx => "MX",
-            Self::Ns => "NS",
-            Self::Ptr => "PTR",
-            Self::Soa => "SOA",
-            Self::Srv => "SRV",
-            Self::Txt => "TXT",
-        }
-    }
-
     /// The fields of the record data, and the index of the main field, which can be matched alone.
     const fn parts(self) -> (&'static [Part], usize) {
         use Part::{Name, Number, Text, V4, V6, Word};
@@ -109,23 +81,13 @@ impl Record {
     }
 }
 
-impl fmt::Display for Record {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
-}
-
 impl FromStr for Record {
     type Err = InvalidWord;
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        let is_match = |record: &Self| record.as_str().eq_ignore_ascii_case(text.trim());
-        Self::ALL
-            .into_iter()
-            .find(is_match)
-            .ok_or_else(|| InvalidWord {
-                value: excerpt(text),
-                allowed: "A, AAAA, CAA, CNAME, MX, NS, PTR, SOA, SRV or TXT",
-            })
+        Self::from_name(&text.trim().to_ascii_uppercase()).ok_or_else(|| InvalidWord {
+            value: excerpt(text),
+            allowed: "A, AAAA, CAA, CNAME, MX, NS, PTR, SOA, SRV or TXT",
+        })
     }
 }
 

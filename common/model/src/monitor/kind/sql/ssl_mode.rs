@@ -1,21 +1,23 @@
 //! The `sslmode` parameter of a database URL, as libpq defines it.
 
-/// Whether a database check uses TLS, and how it verifies the server's certificate.
-/// The modes are ordered by strictness.
-#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub enum SslMode {
-    Disable,
-    /// TLS only if the server rejects an unencrypted login. No verification.
-    Allow,
-    /// TLS if the server supports it. No verification.
-    #[default]
-    Prefer,
-    /// TLS without verification.
-    Require,
-    /// TLS with a certificate from a trusted CA.
-    VerifyCa,
-    /// TLS with a certificate from a trusted CA that matches the hostname.
-    VerifyFull,
+crate::keyword_enum! {
+    /// Whether a database check uses TLS, and how it verifies the server's certificate. The modes
+    /// are ordered by strictness. The names are those of libpq.
+    #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+    pub enum SslMode {
+        Disable = "disable";
+        /// TLS only if the server rejects an unencrypted login. No verification.
+        Allow = "allow";
+        /// TLS if the server supports it. No verification.
+        #[default]
+        Prefer = "prefer";
+        /// TLS without verification.
+        Require = "require";
+        /// TLS with a certificate from a trusted CA.
+        VerifyCa = "verify-ca";
+        /// TLS with a certificate from a trusted CA that matches the hostname.
+        VerifyFull = "verify-full";
+    }
 }
 
 impl SslMode {
@@ -34,19 +36,6 @@ impl SslMode {
             "verifyca" => Some(Self::VerifyCa),
             "verifyfull" | "verifyidentity" => Some(Self::VerifyFull),
             _ => None,
-        }
-    }
-
-    /// The name that libpq uses.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Disable => "disable",
-            Self::Allow => "allow",
-            Self::Prefer => "prefer",
-            Self::Require => "require",
-            Self::VerifyCa => "verify-ca",
-            Self::VerifyFull => "verify-full",
         }
     }
 

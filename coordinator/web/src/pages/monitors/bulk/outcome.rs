@@ -67,6 +67,6 @@ impl Notice {
             unrouted: params.one("unrouted").parse().unwrap_or_default(),
             steps: Vec::new(),
         };
-        outcome.notice(Action::parse(params.one("done"))?)
+        outcome.notice(Action::from_name(params.one("done"))?)
     }
 }

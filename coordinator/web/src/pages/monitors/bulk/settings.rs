@@ -42,7 +42,7 @@ impl Settings {
             problems.add("notify", "the selection is contradictory", remedy);
         }
         let text = values.one("severity").trim();
-        let severity = Severity::ALL.into_iter().find(|it| it.as_str() == text);
+        let severity = Severity::from_name(text);
         if severity.is_none() && !text.is_empty() {
             problems.add(
                 "severity",

@@ -2,33 +2,15 @@
 
 use std::cmp::Ordering;
 
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(super) enum SortKey {
-    #[default]
-    State,
-    Name,
-    Uptime,
-    ResponseTime,
-    Certificate,
-}
-
-impl SortKey {
-    const ALL: [Self; 5] = [
-        Self::State,
-        Self::Name,
-        Self::Uptime,
-        Self::ResponseTime,
-        Self::Certificate,
-    ];
-
-    const fn as_str(self) -> &'static str {
-        match self {
-            Self::State => "state",
-            Self::Name => "name",
-            Self::Uptime => "uptime",
-            Self::ResponseTime => "response_time",
-            Self::Certificate => "certificate",
-        }
+vigilmon_common::keyword_enum! {
+    #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+    pub(super) enum SortKey {
+        #[default]
+        State = "state";
+        Name = "name";
+        Uptime = "uptime";
+        ResponseTime = "response_time";
+        Certificate = "certificate";
     }
 }
 

@@ -15,34 +15,22 @@ const TILES_MAX: usize = 60;
 /// Group tiles list names only up to this many groups, and this many names per group.
 const MEMBERS_MAX: usize = 12;
 
-/// The state of a monitor or heartbeat, worst first.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) enum State {
-    Down,
-    Failing,
-    Late,
-    Degraded,
-    Unknown,
-    Up,
-    New,
-    Paused,
+vigilmon_common::keyword_enum! {
+    /// The state of a monitor or heartbeat, worst first. The names are also CSS classes.
+    #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+    pub(super) enum State {
+        Down = "down";
+        Failing = "failing";
+        Late = "late";
+        Degraded = "degraded";
+        Unknown = "unknown";
+        Up = "up";
+        New = "new";
+        Paused = "paused";
+    }
 }
 
 impl State {
-    /// Also the CSS class.
-    pub(super) const fn as_str(self) -> &'static str {
-        match self {
-            Self::Down => "down",
-            Self::Failing => "failing",
-            Self::Late => "late",
-            Self::Degraded => "degraded",
-            Self::Unknown => "unknown",
-            Self::Up => "up",
-            Self::New => "new",
-            Self::Paused => "paused",
-        }
-    }
-
     /// An unknown state is not one: a lost region would fill the cards and shrink the real failures.
     pub(super) fn is_problem(self) -> bool {
         self < Self::Unknown
