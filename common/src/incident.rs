@@ -72,7 +72,7 @@ impl FromStr for Scope {
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
         Self::from_name(text).ok_or_else(|| InvalidWord {
             value: text.to_owned(),
-            allowed: "global regional system ",
+            allowed: "global, regional or system",
         })
     }
 }
@@ -92,7 +92,7 @@ impl FromStr for IncidentStatus {
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
         Self::from_name(text).ok_or_else(|| InvalidWord {
             value: text.to_owned(),
-            allowed: "open acknowledged resolved ",
+            allowed: "open, acknowledged or resolved",
         })
     }
 }
@@ -121,7 +121,7 @@ impl FromStr for Resolution {
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
         Self::from_name(text).ok_or_else(|| InvalidWord {
             value: text.to_owned(),
-            allowed: "recovered refuted unobserved forced paused removed reassigned ",
+            allowed: "recovered, refuted, unobserved, forced, paused, removed or reassigned",
         })
     }
 }
@@ -147,7 +147,7 @@ impl FromStr for TransitionKind {
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
         Self::from_name(text).ok_or_else(|| InvalidWord {
             value: text.to_owned(),
-            allowed: "opened widened narrowed acknowledged commented flapping resolved ",
+            allowed: "opened, widened, narrowed, acknowledged, commented, flapping or resolved",
         })
     }
 }
@@ -526,7 +526,7 @@ impl FromStr for VoteState {
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
         Self::from_name(text).ok_or_else(|| InvalidWord {
             value: text.to_owned(),
-            allowed: "failing passing stale abstaining ",
+            allowed: "failing, passing, stale or abstaining",
         })
     }
 }
@@ -571,4 +571,19 @@ pub struct NotifiedChannel {
     pub events: Vec<String>,
     /// Whether `incident.opened` was put in its outbox.
     pub opened: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_status_or_scope_is_rejected_with_the_allowed_words() {
+        assert_eq!(
+            "gone".parse::<IncidentStatus>().unwrap_err().to_string(),
+            "invalid value `gone` (expected open, acknowledged or resolved)"
+        );
+        let error = "local".parse::<Scope>().unwrap_err();
+        assert_eq!(error.allowed, "global, regional or system");
+    }
 }

@@ -138,7 +138,7 @@ impl FromStr for Plan {
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
         Self::from_name(&text.trim().to_ascii_lowercase()).ok_or_else(|| InvalidWord {
             value: text.to_owned(),
-            allowed: "free paid unlimited ",
+            allowed: "free, paid or unlimited",
         })
     }
 }
@@ -171,6 +171,13 @@ pub struct Overrides {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unknown_plan_is_rejected_with_the_allowed_words() {
+        assert_eq!(" Paid ".parse(), Ok(Plan::Paid));
+        let error = "gold".parse::<Plan>().unwrap_err();
+        assert_eq!(error.allowed, "free, paid or unlimited");
+    }
 
     #[test]
     fn an_override_replaces_only_its_own_limit() {
