@@ -36,6 +36,7 @@ const TEST_PACKAGES: &[&str] = &[
 const CORE_MAY_USE: &[&str] = &[
     "base64",
     "csv",
+    "encoding_rs",
     "icu_normalizer",
     "icu_properties",
     "ipnet",

@@ -4,7 +4,6 @@
 //! | Start of the file | Encoding |
 //! |---|---|
 //! | A UTF-8, UTF-16LE or UTF-16BE byte order mark (BOM) | As indicated, with the BOM removed |
-//! | A NUL next to another character | UTF-16 without a BOM (YAML 1.2, 5.2) |
 //! | Anything else | UTF-8 |
 //!
 //! Legacy code pages are rejected rather than guessed: the same byte is `ä` in one and `ń` in
@@ -17,9 +16,9 @@ const BOM: char = '\u{feff}';
 /// A decoding error. Messages never quote the input, which may be a secret.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidText {
-    /// Invalid UTF-8, most often Windows-1252 or Latin-1.
+    /// Invalid UTF-8, most often Windows-1252 or Latin-1, or invalid UTF-16.
     #[error(
-        "is not valid UTF-8 (line {line}, column {column} looks like Windows-1252 or Latin-1); \
+        "is not valid UTF-8 or UTF-16 (line {line}, column {column}), and may be Windows-1252; \
          save it as UTF-8"
     )]
     Encoding {
@@ -28,14 +27,11 @@ pub enum InvalidText {
         /// From 1, in characters.
         column: usize,
     },
-    /// Truncated UTF-16, or an unpaired surrogate.
-    #[error("contains invalid UTF-16 on line {line}; save it as UTF-8")]
-    Utf16 {
-        /// From 1.
-        line: usize,
-    },
-    /// A NUL byte. A crash can leave a file full of them.
-    #[error("is corrupt or binary (line {line} contains a NUL byte)")]
+    /// A NUL character. A crash can leave a file full of them. UTF-16 without a BOM also has them.
+    #[error(
+        "is corrupt or binary (line {line} contains a NUL byte); if it is UTF-16 without a byte \
+         order mark, save it as UTF-8"
+    )]
     Binary {
         /// From 1.
         line: usize,
@@ -48,7 +44,7 @@ impl InvalidText {
     pub const fn place(self) -> (usize, usize) {
         match self {
             Self::Encoding { line, column } => (line, column),
-            Self::Utf16 { line } | Self::Binary { line } => (line, 1),
+            Self::Binary { line } => (line, 1),
         }
     }
 }
@@ -58,53 +54,24 @@ impl InvalidText {
 /// # Errors
 /// The encoding is unsupported, or the file is corrupt.
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, InvalidText> {
-    let text = match bytes {
-        [0xef, 0xbb, 0xbf, rest @ ..] => utf8(rest)?,
-        [0xff, 0xfe, rest @ ..] => Cow::Owned(utf16(rest, u16::from_le_bytes)?),
-        [0xfe, 0xff, rest @ ..] => Cow::Owned(utf16(rest, u16::from_be_bytes)?),
-        [first, 0, ..] if *first != 0 => Cow::Owned(utf16(bytes, u16::from_le_bytes)?),
-        [0, second, ..] if *second != 0 => Cow::Owned(utf16(bytes, u16::from_be_bytes)?),
-        _ => utf8(bytes)?,
-    };
+    // A BOM overrides UTF-8, so this also decodes UTF-16.
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    if is_malformed {
+        let before = text
+            .split(char::REPLACEMENT_CHARACTER)
+            .next()
+            .unwrap_or_default();
+        let last_line = before.rsplit('\n').next().unwrap_or_default();
+        return Err(InvalidText::Encoding {
+            line: line_of(before),
+            column: last_line.chars().count() + 1,
+        });
+    }
     match text.find('\0') {
         Some(at) => Err(InvalidText::Binary {
             line: line_of(&text[..at]),
         }),
         None => Ok(text),
-    }
-}
-
-fn utf8(bytes: &[u8]) -> Result<Cow<'_, str>, InvalidText> {
-    std::str::from_utf8(bytes)
-        .map(Cow::Borrowed)
-        .map_err(|error| {
-            let before = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
-            let line = line_of(&before);
-            let column = before.rsplit('\n').next().unwrap_or_default();
-            let column = column.chars().count() + 1;
-            InvalidText::Encoding { line, column }
-        })
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, InvalidText> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let units = pairs.iter().map(|pair| unit(*pair));
-    let mut text = String::with_capacity(bytes.len());
-    for c in char::decode_utf16(units) {
-        match c {
-            Ok(c) => text.push(c),
-            Err(_) => {
-                return Err(InvalidText::Utf16 {
-                    line: line_of(&text),
-                });
-            }
-        }
-    }
-    match rest {
-        [] => Ok(text),
-        _ => Err(InvalidText::Utf16 {
-            line: line_of(&text),
-        }),
     }
 }
 
@@ -292,8 +259,16 @@ mod tests {
             assert_eq!(decode(marked.as_bytes()).unwrap(), text);
             assert_eq!(decode(&utf16(&marked, u16::to_le_bytes)).unwrap(), text);
             assert_eq!(decode(&utf16(&marked, u16::to_be_bytes)).unwrap(), text);
-            assert_eq!(decode(&utf16(text, u16::to_le_bytes)).unwrap(), text);
-            assert_eq!(decode(&utf16(text, u16::to_be_bytes)).unwrap(), text);
+        }
+    }
+
+    #[test]
+    fn utf_16_without_a_bom_is_rejected_with_its_cause() {
+        for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+            let error = decode(&utf16("a: 1\n", bytes)).unwrap_err();
+            assert_eq!(error, InvalidText::Binary { line: 1 });
+            let message = error.to_string();
+            assert!(message.contains("without a byte order mark"), "{message}");
         }
     }
 
@@ -312,7 +287,10 @@ mod tests {
         let torn = decode(b"a: 1\nb: \0\0\0").unwrap_err();
         assert_eq!(torn, InvalidText::Binary { line: 2 });
         let half = &utf16("\u{feff}a\nb", u16::to_le_bytes)[..7];
-        assert_eq!(decode(half), Err(InvalidText::Utf16 { line: 2 }));
+        assert_eq!(
+            decode(half),
+            Err(InvalidText::Encoding { line: 2, column: 1 })
+        );
         assert!(
             decode(&[0xff, 0xfe, 0x00, 0xd8]).is_err(),
             "an unpaired surrogate is invalid"

@@ -75,7 +75,8 @@ fn the_way_a_table_was_saved_does_not_change_the_result() {
         format!("\u{feff}{TABLE}"),
         format!("sep=,\nWebsite\nOur sites, as of May; all\n\n{TABLE}"),
     ];
-    let utf16 = TABLE.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let with_bom = format!("\u{feff}{TABLE}");
+    let utf16 = with_bom.encode_utf16().flat_map(u16::to_le_bytes).collect();
     for bytes in texts.map(String::into_bytes).into_iter().chain([utf16]) {
         let (output, stderr) = imported(&bytes);
         assert_eq!(output["monitors"], expected, "{stderr}");
