@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use data_encoding::HEXLOWER;
 use lettre::Address;
 use standardwebhooks::Webhook;
 use tokio::runtime::Handle;
@@ -117,7 +118,7 @@ impl Checker {
             return Ok((Sealed(self.key.seal(secret.as_bytes())), None));
         }
         // Hex digits are valid base64: 64 of them decode to 48 bytes.
-        let digits: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
+        let digits = HEXLOWER.encode(&random);
         let generated = format!("{SECRET_PREFIX}{digits}");
         Ok((Sealed(self.key.seal(generated.as_bytes())), Some(generated)))
     }

@@ -3,6 +3,7 @@
 use std::ops::ControlFlow::Continue;
 use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
 use super::disk_state::Tree;
@@ -140,11 +141,7 @@ fn contents(state: &[Entry], history: &dyn Tables) -> Result<Contents, Cause> {
             Ok(Continue(()))
         })?;
     }
-    let digest = digest
-        .finalize()
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect();
+    let digest = HEXLOWER.encode(&digest.finalize());
     Ok(Contents {
         state: state.len(),
         history: records - state.len(),

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use aws_lc_rs::aead::{AES_256_GCM, Aad, RandomizedNonceKey};
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::hmac;
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use vigilmon_common::text;
 use vigilmon_runtime::{files, random, volume};
 use zeroize::Zeroizing;
@@ -238,8 +239,8 @@ pub fn is_key_file(text: &str) -> bool {
 }
 
 fn encode(key: &[u8; KEY_LEN]) -> Zeroizing<String> {
-    let digits: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
-    Zeroizing::new(format!("{HEADER}{digits}\n"))
+    let digits = Zeroizing::new(HEXLOWER.encode(key));
+    Zeroizing::new([HEADER, digits.as_str(), "\n"].concat())
 }
 
 fn parse(text: &[u8]) -> Option<Zeroizing<[u8; KEY_LEN]>> {
@@ -249,11 +250,9 @@ fn parse(text: &[u8]) -> Option<Zeroizing<[u8; KEY_LEN]>> {
         return None;
     }
     let mut key = Zeroizing::new([0; KEY_LEN]);
-    for (byte, pair) in key.iter_mut().zip(digits.chunks_exact(2)) {
-        let high = char::from(pair[0]).to_digit(16)?;
-        let low = char::from(pair[1]).to_digit(16)?;
-        *byte = u8::try_from(high * 16 + low).ok()?;
-    }
+    HEXLOWER_PERMISSIVE
+        .decode_mut(digits, key.as_mut_slice())
+        .ok()?;
     Some(key)
 }
 

@@ -9,6 +9,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use data_encoding::HEXLOWER;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType,
@@ -118,8 +119,7 @@ impl Authority {
     pub fn kept_certificate(&self, data: &Path, names: &[String]) -> Result<Certificate, TlsError> {
         let path = data.join(SERVER_FILE);
         // PEM parsers ignore text before the first block. The next start compares this header.
-        let authority = Sha256::digest(self.pem.as_bytes());
-        let authority: String = authority.iter().map(|b| format!("{b:02x}")).collect();
+        let authority = HEXLOWER.encode(&Sha256::digest(self.pem.as_bytes()));
         let header = format!(
             "Names: {}\nAuthority: {authority}\nProfile: {SERVER_PROFILE}\n",
             names.join(" ")

@@ -2,6 +2,7 @@
 
 use axum::http::HeaderName;
 use axum::response::IntoResponse;
+use data_encoding::HEXLOWER;
 use vigilmon_api::token;
 
 /// Disables nginx's response buffering, which would delay streamed events.
@@ -16,8 +17,7 @@ pub struct CloseWhenBusy;
 /// An `ETag` derived from a hash of the text.
 pub fn entity_tag(text: &str) -> String {
     let digest = token::digest(text);
-    let digits = digest[..8].iter().map(|byte| format!("{byte:02x}"));
-    format!("\"{}\"", digits.collect::<String>())
+    format!("\"{}\"", HEXLOWER.encode(&digest[..8]))
 }
 
 pub fn alive() -> impl IntoResponse {

@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use data_encoding::HEXLOWER;
 use futures_util::{StreamExt, stream};
 use vigilmon_common::id::Epoch;
 use vigilmon_engine::engine::{StreamPermit, WatchError, Watcher};
@@ -104,7 +105,7 @@ fn to_wire(event: EventRecord, epoch: Epoch) -> v1::Event {
 
 fn epoch_prefix(epoch: Epoch) -> String {
     let [.., a, b, c, d] = *epoch.as_bytes();
-    format!("{a:02x}{b:02x}{c:02x}{d:02x}")
+    HEXLOWER.encode(&[a, b, c, d])
 }
 
 fn write(cursor: PendingId, epoch: Epoch) -> String {

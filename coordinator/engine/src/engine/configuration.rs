@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, PingToken};
 use vigilmon_common::id::{ChannelId, MonitorId, ProjectId, RouteId, StatusPageId};
@@ -437,7 +438,7 @@ impl Directory {
             enter(b'p', self.project().as_bytes(), 0);
         }
         let digest = hash.finalize();
-        digest[..8].iter().map(|b| format!("{b:02x}")).collect()
+        HEXLOWER.encode(&digest[..8])
     }
 }
 

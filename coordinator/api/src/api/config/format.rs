@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use data_encoding::HEXLOWER;
 use vigilmon_common::decide::all_advice;
 use vigilmon_common::difference::{Field, difference};
 use vigilmon_common::heartbeat::Heartbeat;
@@ -309,7 +310,7 @@ impl ChangeList {
         // The digest distinguishes different images.
         let describe_logo = |logo: &Logo| {
             let digest = token::digest(&wire.logo);
-            let digest: String = digest[..4].iter().map(|b| format!("{b:02x}")).collect();
+            let digest = HEXLOWER.encode(&digest[..4]);
             format!("{} {digest}", logo.kind.media_type())
         };
         vec![
