@@ -6,6 +6,7 @@ use std::path::Path;
 use lettre::message::Mailbox;
 use lettre::transport::smtp;
 use lettre::transport::smtp::client::{Certificate, TlsParameters};
+use percent_encoding::percent_decode_str;
 use rustls::RootCertStore;
 use rustls_pki_types::CertificateDer;
 use url::{Host, Url};
@@ -374,38 +375,14 @@ fn encryption(url: &Url, problems: &mut Problems) -> Encryption {
 
 fn user(url: &Url, problems: &mut Problems) -> Option<(String, Secret)> {
     let password = url.password().unwrap_or_default();
+    let decoded = |text| percent_decode_str(text).decode_utf8().map(String::from);
     match (decoded(url.username()), decoded(password)) {
-        (Some(user), _) if user.is_empty() => None,
-        (Some(user), Some(password)) => Some((user, Secret::new(password))),
+        (Ok(user), _) if user.is_empty() => None,
+        (Ok(user), Ok(password)) => Some((user, Secret::new(password))),
         _ => {
             let message = "the username or password is not valid UTF-8";
             problems.add(URL_FIELD, message, "use percent-encoded UTF-8");
             None
         }
     }
-}
-
-/// Undoes percent-encoding.
-fn decoded(text: &str) -> Option<String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, tail @ ..] = rest {
-        let escaped = match (first, tail) {
-            (b'%', [high, low, ..]) => std::str::from_utf8(&[*high, *low])
-                .ok()
-                .and_then(|digits| u8::from_str_radix(digits, 16).ok()),
-            _ => None,
-        };
-        match escaped {
-            Some(byte) => {
-                bytes.push(byte);
-                rest = &tail[2..];
-            }
-            None => {
-                bytes.push(*first);
-                rest = tail;
-            }
-        }
-    }
-    String::from_utf8(bytes).ok()
 }
