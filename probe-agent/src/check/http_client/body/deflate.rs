@@ -3,6 +3,7 @@
 //! The zlib framing is handled here, because flate2 returns the same error for a wrong checksum and
 //! for invalid data.
 
+use adler2::Adler32;
 use flate2::{Decompress, FlushDecompress, Status};
 
 use super::{BUFFER_SIZE, DecodeError};
@@ -10,16 +11,13 @@ use super::{BUFFER_SIZE, DecodeError};
 const INVALID: DecodeError = DecodeError::Invalid("deflate");
 /// Fewer bytes of compressed data can be printable by coincidence.
 const TEXT_MIN: u64 = 8;
-const ADLER_MODULUS: u32 = 65_521;
-/// The most bytes that can be summed before the Adler-32 sums may overflow.
-const ADLER_BLOCK: usize = 5552;
 
 #[derive(Debug)]
 pub(super) struct Stream {
     data: Decompress,
     part: Part,
     /// The Adler-32 of the output so far. A raw stream has none.
-    checksum: Option<u32>,
+    checksum: Option<Adler32>,
     /// What has arrived of the header or the trailer.
     framing: Vec<u8>,
     /// Whether a raw stream has consisted only of printable ASCII.
@@ -41,7 +39,7 @@ impl Stream {
         Self {
             data: Decompress::new(false),
             part: if is_zlib { Part::Header } else { Part::Data },
-            checksum: is_zlib.then_some(1),
+            checksum: is_zlib.then(Adler32::new),
             framing: Vec::new(),
             is_text: !is_zlib,
         }
@@ -88,13 +86,15 @@ impl Stream {
                 break;
             }
         }
-        self.checksum = self.checksum.map(|checksum| adler32(checksum, &output));
+        if let Some(adler) = &mut self.checksum {
+            adler.write_slice(&output);
+        }
         let ended = match (self.part, self.checksum) {
             (Part::Header | Part::Data, _) => false,
             (Part::Trailer, None) => true,
-            (Part::Trailer, Some(checksum)) => match self.take_framing::<4>(&mut input) {
+            (Part::Trailer, Some(adler)) => match self.take_framing::<4>(&mut input) {
                 None => false,
-                Some(trailer) if trailer == checksum.to_be_bytes() => true,
+                Some(trailer) if trailer == adler.checksum().to_be_bytes() => true,
                 Some(_) => return Err(DecodeError::Damaged),
             },
         };
@@ -110,18 +110,4 @@ impl Stream {
         self.framing.clear();
         Some(complete)
     }
-}
-
-/// Extends a checksum with `bytes`.
-fn adler32(checksum: u32, bytes: &[u8]) -> u32 {
-    let (mut low, mut high) = (checksum & 0xffff, checksum >> 16);
-    for block in bytes.chunks(ADLER_BLOCK) {
-        for &byte in block {
-            low += u32::from(byte);
-            high += low;
-        }
-        low %= ADLER_MODULUS;
-        high %= ADLER_MODULUS;
-    }
-    (high << 16) | low
 }
