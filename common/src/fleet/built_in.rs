@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 use vigilmon_model::name::{Name, Region};
 use vigilmon_model::quorum::{Policy, Quorum};
+use vigilmon_model::text::abbreviated;
 
-use super::coverage::abbreviated;
 use crate::decide::View;
 
 /// The monitors for which the built-in regions can form a quorum without a remote region.

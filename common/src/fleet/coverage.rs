@@ -10,9 +10,7 @@ use vigilmon_model::name::{Name, Region};
 use vigilmon_model::plural::counted;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::quorum::{InvalidQuorum, Quorum};
-
-/// The maximum number of names in one sentence.
-const NAMES_MAX: usize = 5;
+use vigilmon_model::text::abbreviated;
 
 /// Adds a region to a monitor, removes one, or replaces one with another.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -137,15 +135,4 @@ pub fn vacancy_warning(
          `vigilmon region unassign {region}`",
         counted(users, "monitor")
     ))
-}
-
-/// Joins names as `a, b, c, d, e and 3 more`.
-#[must_use]
-pub fn abbreviated<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
-    let mut names = names.into_iter();
-    let shown: Vec<_> = names.by_ref().take(NAMES_MAX).collect();
-    match names.count() {
-        0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
-    }
 }

@@ -2,9 +2,9 @@
 
 use vigilmon_model::id::ProjectId;
 use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::text::abbreviated;
 use vigilmon_model::time::Time;
 
-use super::coverage::abbreviated;
 use super::system::Cause;
 
 /// All agents share one incident, because a large outage overloads them together.

@@ -8,8 +8,7 @@ use std::borrow::Cow;
 use vigilmon_model::monitor::{KindDraft, MonitorDraft};
 use vigilmon_model::name::Region;
 use vigilmon_model::quorum::{Policy, Quorum};
-
-use super::coverage::abbreviated;
+use vigilmon_model::text::abbreviated;
 
 /// The regions that a project can use, split by whether they are pending.
 #[derive(Clone, Debug, Default)]

@@ -17,6 +17,7 @@ use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
 use vigilmon_model::plural::counted;
 use vigilmon_model::rdap;
 use vigilmon_model::session::assignment::{Reject, RejectWhy};
+use vigilmon_model::text::abbreviated_to;
 use vigilmon_model::time::Time;
 
 use super::presence::WARM_UP;
@@ -423,11 +424,7 @@ fn with_names((reason, names): &(&str, Vec<&str>)) -> String {
     }
     let mut names = names.clone();
     names.sort_unstable();
-    let named = names.iter().take(NAMES_MAX).copied().collect::<Vec<_>>();
-    match names.len() - named.len() {
-        0 => format!("{shown} ({})", named.join(", ")),
-        more => format!("{shown} ({} and {more} more)", named.join(", ")),
-    }
+    format!("{shown} ({})", abbreviated_to(names, NAMES_MAX))
 }
 
 #[cfg(test)]

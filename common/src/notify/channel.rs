@@ -10,6 +10,7 @@ use vigilmon_model::plural::counted;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::redact::is_masked_header;
 use vigilmon_model::shell::shell_word;
+use vigilmon_model::text::abbreviated_to;
 use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, Scope, Subject};
@@ -167,10 +168,7 @@ impl Channel {
             return None;
         }
         names.sort_unstable();
-        let mut listed = names[..names.len().min(LISTED_MAX)].join(", ");
-        if names.len() > LISTED_MAX {
-            listed += &format!(" and {} more", names.len() - LISTED_MAX);
-        }
+        let listed = abbreviated_to(names.iter().copied(), LISTED_MAX);
         Some(format!(
             "{} ({listed})",
             counted(names.len(), "open incident")

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::monitor::Severity;
+use vigilmon_model::text::abbreviated;
 
-use crate::fleet::coverage::abbreviated;
 use crate::incident::Scope;
 use crate::notify::channel::Channel;
 use crate::notify::matching::{About, Case, SelectionRule, picks};

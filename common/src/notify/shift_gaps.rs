@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::monitor::{CompactMonitor, Severity};
 use vigilmon_model::name::Name;
+use vigilmon_model::text::abbreviated;
 use vigilmon_model::time::Time;
 
-use crate::fleet::coverage::abbreviated;
 use crate::heartbeat::Heartbeat;
 use crate::notify::channel::event;
 use crate::notify::gaps::Gaps;

@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 
 use vigilmon_model::id::ChannelId;
+use vigilmon_model::text::abbreviated;
 
 use super::ReportSettings;
-use crate::fleet::coverage::abbreviated;
 use crate::notify::channel::Channel;
 
 /// The warnings for saving the channel `id`, whose report was `former`. The other arguments describe

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_model::id::ChannelId;
+use vigilmon_model::text::abbreviated;
 
 use super::{Rotation, member_text};
-use crate::fleet::coverage::abbreviated;
 use crate::notify::channel::Channel;
 
 /// The characters before which a name can end.

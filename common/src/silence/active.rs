@@ -2,10 +2,10 @@
 
 use vigilmon_model::matcher::label_texts;
 use vigilmon_model::name::Name;
+use vigilmon_model::text::abbreviated;
 use vigilmon_model::time::Time;
 
 use super::Silence;
-use crate::fleet::coverage::abbreviated;
 use crate::notify::routing::Routing;
 
 /// The active silences with the end of their current window, the latest end first.

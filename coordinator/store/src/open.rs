@@ -12,6 +12,7 @@ use std::sync::atomic::Ordering;
 use vigilmon_common::id::Epoch;
 use vigilmon_common::plural::counted;
 use vigilmon_common::shell::shell_word;
+use vigilmon_common::text::abbreviated_to;
 
 use super::data_dir::{DataDir, DataDirError};
 use super::disk_history::{HistoryStore, Witness};
@@ -220,14 +221,11 @@ fn reject_stray_entries(data: &DataDir) -> Result<(), DataDirError> {
     if strays.is_empty() {
         return Ok(());
     }
-    let shown = strays.iter().take(STRAYS_SHOWN).map(|path| {
+    let paths = strays.iter().map(|path| {
         let relative = path.strip_prefix(data.path()).unwrap_or(path);
         relative.display().to_string()
     });
-    let mut found = Vec::from_iter(shown).join(", ");
-    if strays.len() > STRAYS_SHOWN {
-        found += &format!(" and {} more", strays.len() - STRAYS_SHOWN);
-    }
+    let found = abbreviated_to(paths, STRAYS_SHOWN);
     let folder = data.path().to_owned();
     Err(DataDirError::StrayEntries { folder, found })
 }

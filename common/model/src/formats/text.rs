@@ -1,5 +1,5 @@
 //! Decodes text files as editors, shells and spreadsheets save them, detects confusable
-//! characters, and shortens text for messages.
+//! characters, and shortens text and lists for messages.
 //!
 //! | Start of the file | Encoding |
 //! |---|---|
@@ -9,7 +9,7 @@
 //! Legacy code pages are rejected rather than guessed: the same byte is `ä` in one and `ń` in
 //! another. Line endings are preserved. [`value`] extracts a single value, such as a token.
 
-use std::borrow::Cow;
+use std::borrow::{Borrow, Cow};
 
 const BOM: char = '\u{feff}';
 
@@ -240,6 +240,24 @@ pub fn truncate(text: &str, max: usize) -> Cow<'_, str> {
     format!("{}…", &text[..end]).into()
 }
 
+/// Joins names as `a, b, c, d, e and 3 more`.
+#[must_use]
+pub fn abbreviated<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+    const NAMES_MAX: usize = 5;
+    abbreviated_to(names, NAMES_MAX)
+}
+
+/// Like [`abbreviated`], with at most `max` names.
+#[must_use]
+pub fn abbreviated_to(names: impl IntoIterator<Item = impl Borrow<str>>, max: usize) -> String {
+    let mut names = names.into_iter();
+    let shown = Vec::from_iter(names.by_ref().take(max)).join(", ");
+    match names.count() {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -376,6 +394,14 @@ mod tests {
         assert_eq!(
             [8, 7, 6].map(|max| truncate("éééé", max)),
             ["éééé", "éé…", "é…"]
+        );
+    }
+
+    #[test]
+    fn a_long_list_counts_the_omitted_names() {
+        assert_eq!(
+            [3, 2].map(|max| abbreviated_to(["a", "b", "c"], max)),
+            ["a, b, c", "a, b and 1 more"]
         );
     }
 }

@@ -15,10 +15,10 @@ use vigilmon_model::id::{IncidentId, ProjectId};
 use vigilmon_model::monitor::CompactSpec;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::text::abbreviated;
 use vigilmon_model::time::Time;
 
 use crate::decide::{RegionView, Status, Unreported, View};
-use crate::fleet::coverage::abbreviated;
 use crate::fleet::presence::WARM_UP;
 use crate::fleet::system::Cause;
 use crate::incident::{Incident, Resolution, Subject, VoteState};

@@ -7,8 +7,8 @@ use vigilmon_model::difference::{Field, difference};
 use vigilmon_model::id::MonitorId;
 use vigilmon_model::monitor::{self, MonitorSpec};
 use vigilmon_model::name::Name;
+use vigilmon_model::text::abbreviated;
 
-use crate::fleet::coverage::abbreviated;
 use crate::heartbeat::{self, HeartbeatSpec};
 
 /// Stored entries depend on it. No name of an object or region contains a colon.

@@ -4,10 +4,10 @@
 use std::iter;
 
 use vigilmon_model::id::ChannelId;
+use vigilmon_model::text::abbreviated;
 use vigilmon_model::time::Time;
 
 use super::{BOUNDARIES_MAX, Calendar, Link};
-use crate::fleet::coverage::abbreviated;
 use crate::notify::channel::Channel;
 use crate::notify::zone::Zone;
 use crate::rotation::clock::{Clock, DAY_MILLIS, format_instant, format_time};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use vigilmon_common::address::{ALLOW_LIST, REPLACES_SETTING};
-use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::text::abbreviated;
 use vigilmon_engine::channels::Blocked;
 use vigilmon_engine::engine::BlockedChannel;
 

@@ -1,8 +1,8 @@
 //! Warnings in the response to a change.
 
-use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::unheard::{Watched, silenced};
+use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::CompactConfiguration;
 use vigilmon_proto::convert::route::unheard_to_wire;

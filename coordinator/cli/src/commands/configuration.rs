@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use tokio_stream::StreamExt;
 use vigilmon_common::notify::service::Service;
 use vigilmon_common::plural::counted;
+use vigilmon_common::text::abbreviated_to;
 use vigilmon_proto::limits::CONFIGURATION_MAX;
 use vigilmon_proto::v1;
 
@@ -462,10 +463,7 @@ impl<'a> ChangeReport<'a> {
             advised.entry(&step.advice).or_default().push(&step.name);
         }
         for (advice, names) in advised {
-            let mut shown = names[..names.len().min(NAMED_MAX)].join(", ");
-            if names.len() > NAMED_MAX {
-                shown += &format!(" and {} more", names.len() - NAMED_MAX);
-            }
+            let shown = abbreviated_to(names, NAMED_MAX);
             output::note(&format!("warning: {shown}: {advice}"));
         }
     }

@@ -30,6 +30,7 @@ use vigilmon_common::session::assignment::Reject;
 use vigilmon_common::session::messages::Health;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::subscriber::Subscribers;
+use vigilmon_common::text::abbreviated_to;
 use vigilmon_common::time::Time;
 
 mod capacity;
@@ -814,19 +815,14 @@ impl AgentView {
 fn ambiguous_agent(several: &[&AgentView], criterion: &str, reference: &str) -> CommandError {
     let mut sorted = several.to_vec();
     sorted.sort_by_key(|a| (&a.record.region, a.record.id));
-    let shown = sorted.iter().take(CANDIDATES_MAX);
-    let shown: Vec<String> = shown
-        .map(|a| format!("{} ({}, {})", a.record.id, a.record.region, a.state()))
-        .collect();
-    let more = match several.len() - shown.len() {
-        0 => String::new(),
-        more => format!(" and {more} more"),
-    };
+    let candidates = sorted
+        .iter()
+        .map(|a| format!("{} ({}, {})", a.record.id, a.record.region, a.state()));
     CommandError::Refused {
         message: format!(
-            "{} agents {criterion} `{reference}`: {}{more}",
+            "{} agents {criterion} `{reference}`: {}",
             several.len(),
-            shown.join(", ")
+            abbreviated_to(candidates, CANDIDATES_MAX)
         ),
         hint: "specify the agent by its ID".to_owned(),
     }

@@ -1,6 +1,7 @@
 //! What the CLI and the dashboard share to edit several monitors in one `Apply`.
 
 use vigilmon_common::problem::Problems;
+use vigilmon_common::text::abbreviated_to;
 
 /// The most monitors that one message lists.
 const NAMES_MAX: usize = 5;
@@ -43,12 +44,7 @@ pub fn group<'a, T: PartialEq>(
     }
     let suffix = |names: &[&str]| match names.len() {
         count if count == total || names == [""] => String::new(),
-        ..=NAMES_MAX => format!(" ({})", names.join(", ")),
-        count => format!(
-            " ({} and {} more)",
-            names[..NAMES_MAX].join(", "),
-            count - NAMES_MAX
-        ),
+        _ => format!(" ({})", abbreviated_to(names.iter().copied(), NAMES_MAX)),
     };
     let groups = groups.into_iter();
     groups.map(|(item, names)| (item, suffix(&names))).collect()

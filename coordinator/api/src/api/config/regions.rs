@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::fleet::built_in::BuiltInQuorum;
-use vigilmon_common::fleet::coverage::{RegionChange, abbreviated};
+use vigilmon_common::fleet::coverage::RegionChange;
 use vigilmon_common::monitor::{CompactMonitor, Kind, Monitor, MonitorSpec};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{CompactConfiguration, CompactPlan, Save};
 use vigilmon_proto::convert::spec::{kind_draft_from_wire, kind_to_wire};

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use url::{Host, Url};
-use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::heartbeat::Schedule;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::monitor::Severity;
@@ -18,6 +17,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::rotation::Overrides;
 use vigilmon_common::shell::shell_word;
 use vigilmon_common::silence;
+use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
 use vigilmon_common::zones;
 use vigilmon_engine::channels::Blocked;

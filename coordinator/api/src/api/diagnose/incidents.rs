@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use vigilmon_common::decide::ALERTS_AGAIN;
-use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::fleet::unjudged::outages;
 use vigilmon_common::incident::{Incident, MonitorFacts, Scope, Subject};
 use vigilmon_common::incoming::ListEntry;
@@ -12,6 +11,7 @@ use vigilmon_common::notify::matching::{self, Case};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
+use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1::{Finding, FindingLevel};
 

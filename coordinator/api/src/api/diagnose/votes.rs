@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_common::decide::{AgentIssue, AgentIssueKind};
-use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::monitor::HttpSpec;
 use vigilmon_common::name::Name;
 use vigilmon_common::shell::shell_word;
+use vigilmon_common::text::abbreviated;
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
 use super::{Operator, Result, finding};

@@ -6,6 +6,7 @@
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::Region;
 use vigilmon_common::plural::counted;
+use vigilmon_common::text::abbreviated_to;
 use vigilmon_common::time::Time;
 use vigilmon_store::{Change, RegionRecord};
 
@@ -257,12 +258,7 @@ impl ProjectFleet<'_> {
 
 /// Formats a list such as `monitors a, b and 3 more`.
 fn list_names(noun: &str, names: &[String]) -> String {
-    let shown = names.iter().take(LISTED_MAX).cloned().collect::<Vec<_>>();
-    let more = names.len() - shown.len();
-    let rest = match more {
-        0 => String::new(),
-        more => format!(" and {more} more"),
-    };
+    let listed = abbreviated_to(names.iter().map(String::as_str), LISTED_MAX);
     let plural = if names.len() == 1 { "" } else { "s" };
-    format!("{noun}{plural} {}{rest}", shown.join(", "))
+    format!("{noun}{plural} {listed}")
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use askama::Template;
 use axum::response::Response;
-use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::text::abbreviated;
 use vigilmon_proto::v1;
 
 use crate::pages::{Frame, RenderMode, see_other};

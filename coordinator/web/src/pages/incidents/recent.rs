@@ -9,6 +9,7 @@ use vigilmon_api::api::Viewer;
 use vigilmon_common::incident::Subject;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::text::abbreviated_to;
 
 use super::view::View;
 
@@ -58,9 +59,5 @@ fn names<'a>(subjects: impl Iterator<Item = &'a Subject>) -> String {
         Subject::Monitor(facts) => seen.insert(facts.id).then_some(facts.name.as_str()),
         Subject::System(_) => None,
     };
-    let names: Vec<&str> = subjects.filter_map(name).collect();
-    match names.len().saturating_sub(NAMES_MAX) {
-        0 => names.join(", "),
-        more => format!("{} and {more} more", names[..NAMES_MAX].join(", ")),
-    }
+    abbreviated_to(subjects.filter_map(name), NAMES_MAX)
 }

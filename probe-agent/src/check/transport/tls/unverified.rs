@@ -3,6 +3,7 @@
 use rustls_pki_types::CertificateDer;
 use vigilmon_model::certificate::Validity;
 use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::text::abbreviated_to;
 use vigilmon_model::time::Time;
 use webpki::{EndEntityCert, Error};
 use x509_parser::x509::{X509Name, X509Version};
@@ -45,12 +46,7 @@ pub(super) fn wrong_host(leaf: &Parsed<'_>, host: &str) -> Failure {
     let all = alt_names(leaf);
     let names = match all.len() {
         0 => "no hostname".to_owned(),
-        1..=NAMES_SHOWN => all.join(", "),
-        count => format!(
-            "{} and {} more",
-            all[..NAMES_SHOWN].join(", "),
-            count - NAMES_SHOWN
-        ),
+        _ => abbreviated_to(all.iter().map(String::as_str), NAMES_SHOWN),
     };
     wrong_host(format!("certificate is for {names}, not {host}")).with_hint(
         "add the host to the certificate's subjectAltName, or monitor one of the certificate's \

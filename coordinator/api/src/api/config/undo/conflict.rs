@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_common::notify::channel::{ChannelKind, StoredValue};
+use vigilmon_common::text::abbreviated_to;
 use vigilmon_proto::v1;
 use vigilmon_store::undo::Version;
 
@@ -22,12 +23,9 @@ pub(super) fn describe(
         fields.extend(secrets.into_iter().map(|it| it.field));
     }
     fields.extend(others.into_iter().map(|it| it.field));
-    let more = fields.len().saturating_sub(SETTINGS_MAX);
-    let listed = fields[..fields.len() - more].join(", ");
-    match more {
-        _ if fields.is_empty() => object,
-        0 => format!("{object} ({listed})"),
-        more => format!("{object} ({listed} and {more} more)"),
+    match fields.is_empty() {
+        true => object,
+        false => format!("{object} ({})", abbreviated_to(fields, SETTINGS_MAX)),
     }
 }
 

@@ -11,11 +11,11 @@ use url::{Position, Url};
 use vigilmon_api::api;
 use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::duration;
-use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::matcher::label_texts;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::subjects::Subjects;
 use vigilmon_common::silence::{End, Schedule, Silence, Window};
+use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
 use vigilmon_common::zones;
 
