@@ -17,7 +17,7 @@ use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
 use vigilmon_model::plural::counted;
 use vigilmon_model::rdap;
 use vigilmon_model::session::assignment::{Reject, RejectWhy};
-use vigilmon_model::text::abbreviated_to;
+use vigilmon_model::text::{abbreviated_to, truncate_after};
 use vigilmon_model::time::Time;
 
 use super::presence::WARM_UP;
@@ -418,10 +418,7 @@ fn summary<'a>(reportable: impl Iterator<Item = &'a Unjudged>) -> String {
 }
 
 fn with_names((reason, names): &(&str, Vec<&str>)) -> String {
-    let mut shown: String = reason.chars().take(REASON_MAX).collect();
-    if shown.len() < reason.len() {
-        shown.push('…');
-    }
+    let shown = truncate_after(reason, REASON_MAX);
     let mut names = names.clone();
     names.sort_unstable();
     format!("{shown} ({})", abbreviated_to(names, NAMES_MAX))

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 use vigilmon_model::id::MonitorId;
-use vigilmon_model::text::Lookalike;
+use vigilmon_model::text::{Lookalike, truncate_chars};
 use vigilmon_model::time::Time;
 
 /// Longest run id, in characters of `A-Za-z0-9._-`.
@@ -123,11 +123,7 @@ pub struct Ping {
 pub fn failure_message(text: &str) -> Option<Box<str>> {
     let shown = without_hidden(text);
     let line = shown.split_whitespace().collect::<Vec<_>>().join(" ");
-    let line = match line.char_indices().nth(MESSAGE_MAX) {
-        Some(_) => line.chars().take(MESSAGE_MAX - 1).chain(['…']).collect(),
-        None => line,
-    };
-    (!line.is_empty()).then(|| line.into())
+    (!line.is_empty()).then(|| truncate_chars(&line, MESSAGE_MAX).into())
 }
 
 /// Removes control and invisible characters, except whitespace and the joiners that scripts need.

@@ -12,6 +12,7 @@ use vigilmon_model::identity::incoming_alert_id;
 use vigilmon_model::monitor::Severity;
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::problem::Problems;
+use vigilmon_model::text::truncate_chars;
 use vigilmon_model::time::Time;
 
 use crate::incident::MonitorFacts;
@@ -269,13 +270,7 @@ pub(super) fn line(text: &str, max: usize) -> String {
 fn cleaned(text: &str, max: usize, is_kept: fn(char) -> bool) -> String {
     let is_control = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
     let text = text.trim_matches(|c: char| c.is_whitespace() || is_control(c));
-    let mut kept = text
-        .chars()
-        .map(|c| if is_control(c) && !is_kept(c) { ' ' } else { c });
-    match text.chars().nth(max) {
-        Some(_) => kept.by_ref().take(max - 1).chain(['…']).collect(),
-        None => kept.collect(),
-    }
+    truncate_chars(text, max).replace(|c| is_control(c) && !is_kept(c), " ")
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use vigilmon_model::monitor::{Check, Escaped};
 use vigilmon_model::plural::counted;
 use vigilmon_model::redact::SentSecrets;
+use vigilmon_model::text::truncate_after;
 
 /// The length of an HTTP/2 frame header, which is the longest signature.
 const SIGNATURE_LENGTH: usize = 9;
@@ -62,10 +63,7 @@ pub(super) fn quote(received: &[u8], secrets: &SentSecrets) -> String {
     if masked.is_empty() && !text.trim().is_empty() {
         return counted(received.len(), "byte");
     }
-    let mut start: String = masked.chars().take(QUOTED_MAX).collect();
-    if start.len() < masked.len() {
-        start.push('…');
-    }
+    let start = truncate_after(&masked, QUOTED_MAX);
     format!("`{}`", Escaped::of(start.as_bytes()))
 }
 

@@ -240,6 +240,24 @@ pub fn truncate(text: &str, max: usize) -> Cow<'_, str> {
     format!("{}…", &text[..end]).into()
 }
 
+/// `text` in at most `max` characters, including the `…` that marks a cut.
+#[must_use]
+pub fn truncate_chars(text: &str, max: usize) -> Cow<'_, str> {
+    match text.chars().nth(max) {
+        Some(_) => truncate_after(text, max.saturating_sub(1)),
+        None => text.into(),
+    }
+}
+
+/// The first `count` characters of `text`, followed by `…` if it has more.
+#[must_use]
+pub fn truncate_after(text: &str, count: usize) -> Cow<'_, str> {
+    match text.char_indices().nth(count) {
+        Some((end, _)) => format!("{}…", &text[..end]).into(),
+        None => text.into(),
+    }
+}
+
 /// Joins names as `a, b, c, d, e and 3 more`.
 #[must_use]
 pub fn abbreviated<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
@@ -394,6 +412,14 @@ mod tests {
         assert_eq!(
             [8, 7, 6].map(|max| truncate("éééé", max)),
             ["éééé", "éé…", "é…"]
+        );
+        assert_eq!(
+            [4, 3].map(|max| truncate_chars("éééé", max)),
+            ["éééé", "éé…"]
+        );
+        assert_eq!(
+            [4, 3].map(|max| truncate_after("éééé", max)),
+            ["éééé", "ééé…"]
         );
     }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 use crate::duration;
 use crate::plural::counted;
 use crate::problem::Problems;
+use crate::text::truncate_after;
 use crate::time::Time;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
@@ -80,13 +81,7 @@ impl Revocation {
 }
 
 fn printable(name: &str) -> String {
-    let printable = name.chars().filter(|c| !c.is_control());
-    let mut name: String = printable.take(NAME_MAX + 1).collect();
-    if name.chars().count() > NAME_MAX {
-        name.pop();
-        name.push('…');
-    }
-    name
+    truncate_after(&name.replace(char::is_control, ""), NAME_MAX).into_owned()
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

@@ -123,13 +123,8 @@ fn strings(value: &Value) -> impl Iterator<Item = &str> {
 
 /// A server's text as one bounded line in backticks.
 fn quote(text: &str) -> String {
-    let mut chars = text.trim().chars();
-    let start = chars.by_ref().take(QUOTE_MAX);
-    let start: String = start
-        .map(|c| if c.is_control() { ' ' } else { c })
-        .collect();
-    let ellipsis = if chars.next().is_some() { "…" } else { "" };
-    format!("`{start}{ellipsis}`")
+    let start = text::truncate_after(text.trim(), QUOTE_MAX);
+    format!("`{}`", start.replace(char::is_control, " "))
 }
 
 #[cfg(test)]

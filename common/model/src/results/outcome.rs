@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use crate::text::truncate;
+
 /// The outcome of one check.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Outcome {
@@ -97,12 +99,7 @@ impl Reason {
             text.truncate(end);
         }
         if text.len() > REASON_TEXT_MAX {
-            let mut end = REASON_TEXT_MAX - '…'.len_utf8();
-            while !text.is_char_boundary(end) {
-                end -= 1;
-            }
-            text.truncate(end);
-            text.push('…');
+            text = truncate(&text, REASON_TEXT_MAX).into_owned();
         }
         Self {
             code,

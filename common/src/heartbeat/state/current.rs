@@ -4,6 +4,7 @@
 //! or stop pinging. Later notifications report that state.
 
 use vigilmon_model::outcome::{REASON_TEXT_MAX, Reason, ReasonCode};
+use vigilmon_model::text::truncate;
 use vigilmon_model::time::Time;
 
 use super::HeartbeatState;
@@ -127,14 +128,10 @@ impl HeartbeatState {
 /// The reason for a missed ping that follows a failure. A long failure is shortened, so that
 /// Vigilmon's own text always follows the last semicolon.
 fn after_failure(failure: &str, missed: &str) -> String {
-    let mut quoted = format!("last failure: {failure}");
+    let quoted = format!("last failure: {failure}");
     let suffix = format!("; {missed}");
-    if quoted.len() + suffix.len() > REASON_TEXT_MAX {
-        let room = REASON_TEXT_MAX.saturating_sub(suffix.len() + '…'.len_utf8());
-        quoted.truncate(quoted.floor_char_boundary(room));
-        quoted.push('…');
-    }
-    quoted + &suffix
+    let room = REASON_TEXT_MAX.saturating_sub(suffix.len());
+    truncate(&quoted, room).into_owned() + &suffix
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use percent_encoding::percent_decode_str;
 use url::Url;
 use vigilmon_model::redact::SentSecrets;
+use vigilmon_model::text::truncate_after;
 
 use super::{ACCESS_TOKEN, PART_MIN, Settings};
 
@@ -54,10 +55,7 @@ fn add_setting(secrets: &mut SentSecrets, value: &str) {
 pub(super) fn redacted_excerpt(text: &str, secrets: &SentSecrets) -> String {
     let line = text.trim().lines().next().unwrap_or_default();
     let line = secrets.mask(line).replace(char::is_control, " ");
-    match line.char_indices().nth(EXCERPT_MAX) {
-        Some((end, _)) => format!("{}…", &line[..end]),
-        None => line,
-    }
+    truncate_after(&line, EXCERPT_MAX).into_owned()
 }
 
 #[cfg(test)]

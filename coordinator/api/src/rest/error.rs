@@ -10,6 +10,7 @@ use serde::Serialize;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
+use vigilmon_common::text::truncate_after;
 
 use super::hints;
 use crate::api::{ApiError, Object};
@@ -165,9 +166,5 @@ fn with_hint(message: &str, hint: &str) -> String {
 
 /// Masks tokens and limits the length.
 fn printable(text: &str) -> String {
-    let mut text = mask_tokens(text);
-    if let Some((end, _)) = text.char_indices().nth(TEXT_CHARS_MAX) {
-        text.replace_range(end.., "…");
-    }
-    text
+    truncate_after(&mask_tokens(text), TEXT_CHARS_MAX).into_owned()
 }

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use vigilmon_common::heartbeat;
 use vigilmon_common::name::{NAME_MAX, Name, composed};
+use vigilmon_common::text::truncate_chars;
 
 use super::report::one_line;
 use super::{Kind, Object};
@@ -174,9 +175,5 @@ pub(super) fn numbered_public_text(text: &str, number: usize) -> String {
 
 /// The text in NFC, with at most `limit` characters.
 pub(super) fn shortened(text: &str, limit: usize) -> String {
-    let text = composed(text);
-    match text.chars().count() > limit {
-        true => text.chars().take(limit - 1).chain(['…']).collect(),
-        false => text.into_owned(),
-    }
+    truncate_chars(&composed(text), limit).into_owned()
 }

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use vigilmon_common::status_page::mailing::{Announcement, Event, Outage, WindowChange};
 use vigilmon_common::status_page::notice::Impact;
 use vigilmon_common::status_page::{PostStatus, StatusPage};
+use vigilmon_common::text::truncate_after;
 
 use crate::engine::SubscriberEmail;
 use crate::markdown::Markdown;
@@ -68,7 +69,10 @@ impl Content {
             Event::Maintenance(change, window) => of_maintenance(*change, window, page, texts),
         };
         let summary = match &update.detail {
-            Some(detail) => shortened(format!("{}{}{detail}", update.heading, texts.colon)),
+            Some(detail) => {
+                let summary = format!("{}{}{detail}", update.heading, texts.colon);
+                truncate_after(&summary, SUMMARY_MAX).into_owned()
+            }
             None => update.heading.clone(),
         };
         let (action, action_url) = match update.notice_url {
@@ -85,13 +89,6 @@ impl Content {
             footer: titled(&texts.email_footer),
         }
     }
-}
-
-fn shortened(mut summary: String) -> String {
-    if let Some((end, _)) = summary.char_indices().nth(SUMMARY_MAX) {
-        summary.replace_range(end.., "…");
-    }
-    summary
 }
 
 fn of_post(number: u64, email: &SubscriberEmail, page_url: &str, texts: &Texts) -> Option<Update> {

@@ -13,6 +13,7 @@ use vigilmon_common::id::{MonitorId, StatusPageId};
 use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::notice::{Impact, LISTED_MAX, Notice, PageDetails};
 use vigilmon_common::status_page::{Post, StatusPage};
+use vigilmon_common::text::truncate_after;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{CombinedPeriod, OutagePeriod, Percent, Span};
 
@@ -165,12 +166,10 @@ fn of_post(
     page: &StatusPage,
 ) -> Item {
     let text = Markdown::parse(&post.text);
-    let mut first = notice
+    let first = notice
         .title
         .map_or_else(|| text.first_line(), str::to_owned);
-    if let Some((end, _)) = first.char_indices().nth(TITLE_MAX) {
-        first.replace_range(end.., "…");
-    }
+    let first = truncate_after(&first, TITLE_MAX).into_owned();
     let mut html = text.to_string();
     let facts = texts.announced_facts(page, details, notice, post);
     html.extend(

@@ -1,6 +1,7 @@
 //! Describes a check's assertions and settings for `monitor show` and the monitor page, without secrets.
 
 use vigilmon_common::plural::counted;
+use vigilmon_common::text::truncate_after;
 
 use super::{CheckType, SpecKey};
 use crate::keys::{Summary, ValueType};
@@ -69,7 +70,7 @@ pub fn settings(spec: &v1::MonitorSpec) -> Vec<(&'static SpecKey, String)> {
         let value = match key.value {
             _ if is_confidential(key) => "set".to_owned(),
             ValueType::Truth(_) => "yes".to_owned(),
-            _ => truncated(printable(&texts.join(", "))),
+            _ => truncate_after(&printable(&texts.join(", ")), VALUE_MAX).into_owned(),
         };
         Some((key, value))
     };
@@ -139,11 +140,4 @@ fn printable(text: &str) -> String {
         }
     }
     shown
-}
-
-fn truncated(mut text: String) -> String {
-    if let Some((end, _)) = text.char_indices().nth(VALUE_MAX) {
-        text.replace_range(end.., "…");
-    }
-    text
 }

@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use aws_lc_rs::digest;
 use rustls_pki_types::{CertificateDer, UnixTime};
 use vigilmon_model::certificate::Validity;
+use vigilmon_model::text::truncate_after;
 use vigilmon_model::time::Time;
 use vigilmon_model::trace::ServerCertificate;
 use x509_parser::asn1_rs::FromDer;
@@ -197,12 +198,7 @@ pub(super) fn display_name(name: &X509Name<'_>) -> String {
 
 /// Text from a certificate, truncated and without control characters.
 pub(super) fn printable(text: &str) -> String {
-    let clean = |c: char| if c.is_control() { '\u{fffd}' } else { c };
-    let mut shown: String = text.chars().map(clean).take(NAME_MAX).collect();
-    if text.chars().nth(NAME_MAX).is_some() {
-        shown.push('…');
-    }
-    shown
+    truncate_after(text, NAME_MAX).replace(char::is_control, "\u{fffd}")
 }
 
 #[cfg(test)]
