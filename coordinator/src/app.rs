@@ -25,7 +25,7 @@ use vigilmon_runtime::clock::SharedClock;
 use crate::context;
 use crate::http::Readiness;
 use crate::http::demo::Demo;
-use crate::options::{ExtraOptions, Options};
+use crate::options::Options;
 
 mod alive;
 mod certificates;
@@ -55,6 +55,8 @@ const COMPONENT_FAILED: &str = "a critical component of the coordinator failed";
 /// The settings that only `vigilmon up` uses.
 #[derive(Debug, Default)]
 pub struct Local {
+    /// Whether the agents of the configured regions run in this process.
+    pub has_built_in_agents: bool,
     /// The address policy of the agents in this process.
     pub probe_addresses: Option<AddressPolicy>,
     /// The names of additional components that readiness waits for.
@@ -89,7 +91,6 @@ impl Coordinator {
     /// message includes the fix.
     pub fn start(
         options: Options,
-        extra: ExtraOptions,
         local: Local,
         clock: SharedClock,
     ) -> BoxFuture<'static, anyhow::Result<Self>> {
@@ -98,7 +99,7 @@ impl Coordinator {
         Box::pin(async move {
             vigilmon_runtime::tls::install_provider();
             memory::configure();
-            let (process, listeners) = Process::open(options, extra, local, clock).await?;
+            let (process, listeners) = Process::open(options, local, clock).await?;
             let process = Arc::new(process);
             let run = match process.options.store.clone() {
                 None => {

@@ -36,16 +36,8 @@ pub struct Arguments {
     /// Check that the coordinator running with these settings is alive (exit code 0 if so, 1 if not)
     #[arg(long, conflicts_with = "check_config")]
     pub health: bool,
-}
-
-// The complete command line. A doc comment would replace the description of the command.
-#[derive(Debug, Parser)]
-#[command(name = "vigilmon-coordinator")]
-pub struct CommandLine {
     #[command(flatten)]
-    pub(crate) arguments: Arguments,
-    #[command(flatten)]
-    pub(crate) storage: StorageFlags,
+    pub storage: StorageFlags,
 }
 
 /// Administrative commands that do not start the daemon.

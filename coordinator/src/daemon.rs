@@ -15,15 +15,14 @@ use vigilmon_runtime::terminal::{complain, misused};
 use vigilmon_runtime::{environment, service, settings};
 
 use crate::app::{Coordinator, Local};
-use crate::arguments::{CommandLine, Instead};
+use crate::arguments::{Arguments, Instead};
 use crate::init::Init;
-use crate::options::{ExtraOptions, Options};
+use crate::options::Options;
 use crate::{copy, health, restore};
 
 #[must_use]
 pub fn main() -> ExitCode {
-    let command_line: CommandLine = environment::parse();
-    let CommandLine { arguments, storage } = &command_line;
+    let arguments: Arguments = environment::parse();
     match &arguments.instead {
         Some(Instead::Init(args)) => {
             return match args.check() {
@@ -46,8 +45,8 @@ pub fn main() -> ExitCode {
         }
         None => {}
     }
-    let checked = arguments.daemon.check_with(storage, arguments.health);
-    let (options, logging, extra) = match checked {
+    let checked = arguments.daemon.check(&arguments.storage, arguments.health);
+    let (options, logging) = match checked {
         Ok(checked) => checked,
         Err(problems) => return misused(&settings::complaint("vigilmon-coordinator", &problems)),
     };
@@ -62,7 +61,7 @@ pub fn main() -> ExitCode {
         check_health(&options)
     } else {
         match telemetry::init_queued(&logging.filter, logging.format) {
-            Ok(logs) => serve(&command_line, options, extra, &logs),
+            Ok(logs) => serve(&arguments, options, &logs),
             Err(error) => return misused(&format!("error: {error}\n")),
         }
     };
@@ -103,22 +102,17 @@ async fn check_health(options: &Options) -> anyhow::Result<()> {
 }
 
 #[tokio::main]
-async fn serve(
-    command_line: &CommandLine,
-    options: Options,
-    extra: ExtraOptions,
-    logs: &Logs,
-) -> anyhow::Result<()> {
+async fn serve(arguments: &Arguments, options: Options, logs: &Logs) -> anyhow::Result<()> {
     let tasks = Supervisor::new(CancellationToken::new());
     let stop = Signals::listen()?.watch(&tasks);
     let mut hangups = Hangups::listen()?;
-    let app = Coordinator::start(options, extra, Local::default(), SystemClock::shared()).await?;
+    let app = Coordinator::start(options, Local::default(), SystemClock::shared()).await?;
     service::ready();
     service::keep_alive(&tasks, app.liveness());
     loop {
         tokio::select! {
             () = app.wait(&stop) => break,
-            () = hangups.next() => reload(command_line, &app, logs),
+            () = hangups.next() => reload(arguments, &app, logs),
         }
     }
     service::stopping();
@@ -126,12 +120,12 @@ async fn serve(
 }
 
 /// Rereads the settings and applies the reloadable ones. Any error keeps the current settings.
-fn reload(CommandLine { arguments, storage }: &CommandLine, app: &Coordinator, logs: &Logs) {
+fn reload(arguments: &Arguments, app: &Coordinator, logs: &Logs) {
     service::reloading();
-    let changed = arguments.daemon.check_with(storage, true);
+    let changed = arguments.daemon.check(&arguments.storage, true);
     let changed = changed
         .map_err(anyhow::Error::from)
-        .and_then(|(options, logging, _)| {
+        .and_then(|(options, logging)| {
             logs.change(&logging.filter)?;
             app.change(&options);
             Ok(())

@@ -17,7 +17,8 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::storage::disk::MinFree;
-use vigilmon_engine::smtp::{Authorities, Smtp};
+use vigilmon_common::storage::retention::Retention;
+use vigilmon_engine::smtp::{Authorities, Hello, Smtp};
 use vigilmon_runtime::settings::Settings;
 use vigilmon_runtime::telemetry::Format;
 use vigilmon_store::postgres::DatabaseUrl;
@@ -29,7 +30,7 @@ pub(crate) mod parse;
 mod storage;
 
 pub use oidc::OidcFlags;
-pub use storage::{ExtraOptions, StorageFlags};
+pub use storage::StorageFlags;
 
 pub const HTTP_DEFAULT: &str = "127.0.0.1:8440";
 pub const GRPC_DEFAULT: &str = "127.0.0.1:8441";
@@ -263,8 +264,15 @@ pub struct Options {
     pub provision: Option<PathBuf>,
     /// Whether a missing embedded history store is replaced with an empty one.
     pub allow_missing_history: bool,
+    /// Whether to drop damaged history files and accept an incomplete data directory.
+    pub recover: bool,
+    /// Whether the embedded store is backed up daily and before each upgrade of the data format.
+    pub auto_backups: bool,
+    pub retention: Retention,
     /// The free disk space below which a system incident opens.
     pub min_free_space: MinFree,
+    /// Whether `min_free_space` is unset, and therefore depends on the size of the disk.
+    pub has_default_min_free: bool,
     /// How long PostgreSQL must be unavailable before channels are notified.
     pub store_alert_after: Duration,
     /// The address at which other coordinators reach this one, if configured.
@@ -291,9 +299,17 @@ pub struct Options {
     pub proxy: ProxySettings,
     /// CA certificates that HTTP channels trust in addition to the system's.
     pub channel_authorities: Authorities,
+    /// Whether webhooks with a template are skipped.
+    pub no_templates: bool,
     pub smtp: Option<Smtp>,
+    /// The EHLO name, which also applies to a stored SMTP server.
+    pub smtp_hello: Option<Hello>,
+    /// Additional CA certificates, which also apply to a stored SMTP server.
+    pub smtp_authorities: Authorities,
     /// Whether self-service sign-up is enabled. If so, `smtp` is set.
     pub sign_up: bool,
+    /// Whether `sign_up` is specified, which locks it even if it is false.
+    pub locks_sign_up: bool,
     /// The single sign-on provider.
     pub oidc: Option<Oidc>,
     /// The dead man's switch.
@@ -328,57 +344,21 @@ pub struct Logging {
     pub format: Format,
 }
 
-impl Flags {
-    /// Validates the flags of a process that has no config file.
-    ///
-    /// # Errors
-    /// Some flags are invalid. All of them are listed.
-    pub fn check(&self, regions: &[String]) -> Result<(Options, Logging), Problems> {
-        let flags = DaemonFlags {
-            flags: self.clone(),
-            regions: regions.to_vec(),
-            ..DaemonFlags::default()
-        };
-        flags.check()
-    }
-}
-
 impl DaemonFlags {
     /// Reads the config file and validates all settings.
     ///
+    /// Set `is_running` for a health check or a reload. It skips the validation of token files,
+    /// because a running coordinator logs and ignores invalid ones.
+    ///
     /// # Errors
     /// Some settings are invalid. Each is listed with its flag or its line in the file.
-    pub fn check(&self) -> Result<(Options, Logging), Problems> {
-        check::check(self, self.config_file())
-    }
-
-    /// Like [`Self::check`], for a coordinator that is already running. It logs and skips invalid
-    /// token files, so they must not fail a health check or a reload.
-    ///
-    /// # Errors
-    /// Some settings are invalid. All of them are listed.
-    pub fn check_running(&self) -> Result<(Options, Logging), Problems> {
-        let (options, logging, _) = self.check_with(&StorageFlags::default(), true)?;
-        Ok((options, logging))
-    }
-
-    /// [`Self::check`] or [`Self::check_running`], including the storage flags.
-    ///
-    /// # Errors
-    /// Some settings are invalid. All of them are listed.
-    pub fn check_with(
+    pub fn check(
         &self,
         storage: &StorageFlags,
         is_running: bool,
-    ) -> Result<(Options, Logging, ExtraOptions), Problems> {
-        check::check_with(self, storage, self.config_file(), is_running)
-    }
-
-    fn config_file(&self) -> Settings {
-        self.config
-            .as_deref()
-            .map(Settings::read)
-            .unwrap_or_default()
+    ) -> Result<(Options, Logging), Problems> {
+        let file = self.config.as_deref().map(Settings::read);
+        check::check(self, storage, file.unwrap_or_default(), is_running)
     }
 }
 

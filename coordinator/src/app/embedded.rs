@@ -52,7 +52,7 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
         _ => Keys::open(process.keys_dir())?,
     };
     let (directory, min) = (process.data_dir.path(), process.options.min_free_space);
-    if process.extra.auto_backups {
+    if process.options.auto_backups {
         let new = || AutoBackups::new(directory, &keys, min, Arc::clone(&process.clock));
         let backups = process.backups.get_or_init(new);
         process.data_dir.back_up_before_upgrade(Arc::clone(backups));
@@ -112,7 +112,7 @@ async fn open_or_recover(
     seal: Arc<dyn Seal>,
 ) -> Result<(Stores, Loaded), OpenError> {
     let data = &process.data_dir;
-    if process.extra.recover {
+    if process.options.recover {
         store::recover(data, epoch, seal.clone()).await?;
     }
     if process.options.allow_missing_history {

@@ -43,7 +43,7 @@ use super::{LeaderState, Local, run_marker};
 use crate::forward::{Dispatcher, Proof};
 use crate::http::{HttpServer, Readiness};
 use crate::listener::{ConnectionLimit, LimitedListener, Listener};
-use crate::options::{ExtraOptions, Options};
+use crate::options::Options;
 use crate::{context, grpc, http};
 
 /// The demo site's preferred port.
@@ -51,7 +51,6 @@ const DEMO_PORT: u16 = 8442;
 
 pub(super) struct Process {
     pub(super) options: Options,
-    pub(super) extra: ExtraOptions,
     pub(super) local: Local,
     pub(super) clock: SharedClock,
     pub(super) data_dir: DataDir,
@@ -87,20 +86,19 @@ impl Process {
     /// Opens the data directory and binds the ports, without serving requests yet.
     pub(super) async fn open(
         mut options: Options,
-        extra: ExtraOptions,
         local: Local,
         clock: SharedClock,
     ) -> anyhow::Result<(Self, Listeners)> {
         let data_dir = DataDir::open(&options.data)?;
         let unclean_start = run_marker::is_left_in(data_dir.path()).then(|| clock.now());
-        if extra.has_default_min_free
+        if options.has_default_min_free
             && let Ok(disk) = DiskSpace::measure(data_dir.path())
         {
             options.min_free_space = MinFree::default_for(disk.bytes.total);
         }
         let listeners = listen(&options)?;
         let (http, grpc) = (listeners.http.local_addr()?, listeners.grpc.local_addr()?);
-        let from_flags = configured_settings(&options, &extra, &local, http)?;
+        let from_flags = configured_settings(&options, &local, http)?;
         let settings = from_flags.defaults();
         let public_url = settings.public_url.clone();
         for doubt in public_url::doubts(&public_url).as_slice() {
@@ -132,7 +130,6 @@ impl Process {
             intake: IntakeStatus::closed(),
             leading: watch::Sender::new(None),
             options,
-            extra,
             local,
             clock,
             data_dir,
@@ -146,7 +143,7 @@ impl Process {
             counters,
             servers,
         };
-        if process.extra.no_templates {
+        if process.options.no_templates {
             tracing::warn!(
                 "webhooks with a template are not notified because --no-templates is set"
             );
@@ -163,7 +160,7 @@ impl Process {
         let (addresses, smtp) = (settings.addresses.clone(), settings.smtp.clone());
         let senders = Senders::new(key.clone(), addresses, smtp, inbox)?;
         let senders = senders.with_authorities(&self.options.channel_authorities)?;
-        let senders = senders.with_templates(!self.extra.no_templates);
+        let senders = senders.with_templates(!self.options.no_templates);
         Ok(senders.with_proxy(self.options.proxy.clone()))
     }
 
@@ -345,7 +342,6 @@ async fn serve_demo(servers: &Supervisor) -> anyhow::Result<(DemoSite, SocketAdd
 
 fn configured_settings(
     options: &Options,
-    extra: &ExtraOptions,
     local: &Local,
     http: SocketAddr,
 ) -> Result<Configured, url::ParseError> {
@@ -360,11 +356,11 @@ fn configured_settings(
         public_url: options.public_url.clone(),
         default_url: Url::parse(&format!("{scheme}://{host}"))?,
         smtp: options.smtp.clone(),
-        smtp_hello: extra.smtp_hello.clone(),
-        smtp_authorities: extra.smtp_authorities.clone(),
+        smtp_hello: options.smtp_hello.clone(),
+        smtp_authorities: options.smtp_authorities.clone(),
         allow_net: allow_net.map(AddressPolicy::new),
         // No remote user can configure `vigilmon up` while it listens only on loopback.
         private_by_default: local.probe_addresses.is_some() && options.is_local(),
-        sign_up: (options.sign_up || extra.locks_sign_up).then_some(options.sign_up),
+        sign_up: options.locks_sign_up.then_some(options.sign_up),
     })
 }

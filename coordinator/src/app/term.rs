@@ -103,8 +103,8 @@ impl Term {
             flap_hold: options.flap_hold,
             ..Constants::default()
         };
-        let retention = self.process.extra.retention;
-        let built_in = match self.process.extra.has_built_in_agents {
+        let retention = options.retention;
+        let built_in = match process.local.has_built_in_agents {
             true => options.regions.clone(),
             false => Vec::new(),
         };

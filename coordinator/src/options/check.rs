@@ -20,8 +20,8 @@ use vigilmon_store::provision;
 use vigilmon_store::tls::Certificate;
 
 use super::{
-    Alive, DATA_DEFAULT, DaemonFlags, ExtraOptions, FILTER_DEFAULT, Flags, GRPC_DEFAULT,
-    HTTP_DEFAULT, Logging, Options, StorageFlags, oidc, parse,
+    Alive, DATA_DEFAULT, DaemonFlags, FILTER_DEFAULT, Flags, GRPC_DEFAULT, HTTP_DEFAULT, Logging,
+    Options, StorageFlags, oidc, parse,
 };
 
 /// The maximum number of shard owners, which is the number of shards.
@@ -30,15 +30,10 @@ const OWNERS_MAX: usize = 64;
 const API_RATE_DEFAULT: &str = "60";
 const FLAP_HOLD_MAX: Duration = Duration::from_secs(24 * 3600);
 
-type Checked = (Options, Logging, ExtraOptions);
-
-pub(super) fn check(daemon: &DaemonFlags, file: Settings) -> Result<(Options, Logging), Problems> {
-    let (options, logging, _) = check_with(daemon, &StorageFlags::default(), file, false)?;
-    Ok((options, logging))
-}
+type Checked = (Options, Logging);
 
 /// Validates the settings and, before a start, the token files that they refer to.
-pub(super) fn check_with(
+pub(super) fn check(
     daemon: &DaemonFlags,
     storage: &StorageFlags,
     file: Settings,
@@ -131,17 +126,8 @@ fn settings(
     let api_rate = api_rate(flags, &mut file, &mut problems);
     let min_free_space = min_free_space(flags, &mut file, &mut problems);
     let store_alert_after = store_alert_after(flags, &mut file, &mut problems);
-    let extra = storage.check(
-        min_free_space.is_none(),
-        sign_up.is_some(),
-        &mut file,
-        &mut problems,
-    );
-    let extra = ExtraOptions {
-        smtp_hello,
-        smtp_authorities,
-        ..extra
-    };
+    let retention = storage.retention(&mut file, &mut problems);
+    let auto_backups = storage.auto_backups(&mut file);
     on_damage(&mut file, &mut problems);
     let logging = logging(daemon, &mut file, &mut problems);
     let owners = owners(flags.owners, &mut problems);
@@ -152,6 +138,10 @@ fn settings(
         keys: keys.map(|setting| setting.value),
         provision: provision.map(|setting| setting.value),
         allow_missing_history: flags.allow_missing_history,
+        recover: storage.recover,
+        auto_backups,
+        retention,
+        has_default_min_free: min_free_space.is_none(),
         min_free_space: min_free_space.unwrap_or_default(),
         store_alert_after,
         advertise,
@@ -168,15 +158,19 @@ fn settings(
         allow_net,
         proxy,
         channel_authorities: channel_authorities.unwrap_or_default(),
+        no_templates: storage.no_templates,
         smtp,
+        smtp_hello,
+        smtp_authorities,
         sign_up: sign_up.unwrap_or(false),
+        locks_sign_up: sign_up.is_some(),
         oidc,
         alive: alive.unwrap_or_default(),
         flap_hold: hold.unwrap_or(Constants::default().flap_hold),
         api_rate,
         owners,
     };
-    ((options, logging, extra), problems)
+    ((options, logging), problems)
 }
 
 fn flap_hold(

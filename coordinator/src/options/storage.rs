@@ -1,9 +1,9 @@
-//! Settings in addition to those in `Flags` and `Options`.
+//! The flags for recovery, backups and retention. They are a separate group because both
+//! `vigilmon up` and `vigilmon-coordinator` list them last.
 
 use clap::Args;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::storage::retention::{self, Retention};
-use vigilmon_engine::smtp::{Authorities, Hello};
 use vigilmon_runtime::settings::{Settings, Sourced};
 
 // A doc comment would replace the description of the command.
@@ -12,10 +12,10 @@ pub struct StorageFlags {
     /// Drop damaged history files, and start with what an incomplete data directory contains, such
     /// as a copy made while it was in use
     #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_RECOVER")]
-    recover: bool,
+    pub(super) recover: bool,
     /// Do not render webhook templates, so that you can fix one that crashes the coordinator
     #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_NO_TEMPLATES")]
-    no_templates: bool,
+    pub(super) no_templates: bool,
     /// Write a backup to DATA/auto-backups daily and before each upgrade of the data format
     /// (embedded store only) [default: true]
     #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_AUTO_BACKUPS")]
@@ -31,44 +31,8 @@ pub struct StorageFlags {
     incident_retention: Option<String>,
 }
 
-/// The validated [`StorageFlags`], and which values of `Options` are defaults.
-#[derive(Clone, Debug, Default)]
-pub struct ExtraOptions {
-    pub(crate) recover: bool,
-    pub(crate) no_templates: bool,
-    /// `false` by default, so that a program that embeds the coordinator writes no new files.
-    pub(crate) auto_backups: bool,
-    pub(crate) retention: Retention,
-    /// Whether `min_free_space` is unset, and therefore depends on the size of the disk.
-    pub(crate) has_default_min_free: bool,
-    /// Whether `sign_up` is specified, which locks it even if it is false.
-    pub(crate) locks_sign_up: bool,
-    /// Whether the agents of `regions` run in this process.
-    pub(crate) has_built_in_agents: bool,
-    /// These also apply to a stored SMTP server, which `Options` does not contain.
-    pub(crate) smtp_hello: Option<Hello>,
-    pub(crate) smtp_authorities: Authorities,
-}
-
-impl ExtraOptions {
-    /// Declares that the agents of the configured regions run in this process.
-    #[must_use]
-    pub fn with_built_in_agents(self) -> Self {
-        Self {
-            has_built_in_agents: true,
-            ..self
-        }
-    }
-}
-
 impl StorageFlags {
-    pub(super) fn check(
-        &self,
-        has_default_min_free: bool,
-        locks_sign_up: bool,
-        file: &mut Settings,
-        problems: &mut Problems,
-    ) -> ExtraOptions {
+    pub(super) fn retention(&self, file: &mut Settings, problems: &mut Problems) -> Retention {
         let mut period = |name: &str, setting| {
             let (flag, key) = (
                 format!("--{name}-retention"),
@@ -81,20 +45,15 @@ impl StorageFlags {
                 None
             })
         };
-        let retention = Retention {
+        Retention {
             audit: period("audit", &self.audit_retention),
             deliveries: period("delivery", &self.delivery_retention),
             incidents: period("incident", &self.incident_retention),
-        };
-        let auto_backups = file.truth("store.auto_backups").map(|it| it.value);
-        ExtraOptions {
-            recover: self.recover,
-            no_templates: self.no_templates,
-            auto_backups: self.auto_backups.or(auto_backups).unwrap_or(true),
-            retention,
-            has_default_min_free,
-            locks_sign_up,
-            ..ExtraOptions::default()
         }
+    }
+
+    pub(super) fn auto_backups(&self, file: &mut Settings) -> bool {
+        let in_file = file.truth("store.auto_backups").map(|it| it.value);
+        self.auto_backups.or(in_file).unwrap_or(true)
     }
 }

@@ -6,6 +6,23 @@ fn file(text: &str) -> Settings {
     Settings::parse(Path::new("/etc/vigilmon/coordinator.toml"), text)
 }
 
+fn validate(daemon: &DaemonFlags, file: Settings) -> Result<(Options, Logging), Problems> {
+    check::check(daemon, &StorageFlags::default(), file, false)
+}
+
+fn options(text: &str) -> Result<Options, Problems> {
+    validate(&DaemonFlags::default(), file(text)).map(|(options, _)| options)
+}
+
+fn flag_problems(flags: Flags, regions: Vec<String>) -> Problems {
+    let daemon = DaemonFlags {
+        flags,
+        regions,
+        ..DaemonFlags::default()
+    };
+    daemon.check(&StorageFlags::default(), false).unwrap_err()
+}
+
 fn fields(problems: &Problems) -> Vec<&str> {
     problems
         .as_slice()
@@ -27,7 +44,7 @@ fn all_invalid_flags_are_reported_together() {
         owners: Some(0),
         ..Flags::default()
     };
-    let problems = flags.check(&["US".to_owned()]).unwrap_err();
+    let problems = flag_problems(flags, vec!["US".to_owned()]);
     let all = [
         "--http",
         "--grpc",
@@ -44,12 +61,12 @@ fn all_invalid_flags_are_reported_together() {
 
 #[test]
 fn storage_alert_settings_have_defaults_and_limits() {
-    let check = |text| check::check(&DaemonFlags::default(), file(text));
+    let check = |text| validate(&DaemonFlags::default(), file(text));
     let values =
         |text| check(text).map(|(it, _)| (it.min_free_space, it.store_alert_after.as_secs()));
     assert_eq!(values("").unwrap(), (MinFree::Percent(10), 60));
-    assert!(storage("").unwrap().has_default_min_free);
-    let explicit = storage("[store]\nmin_free_space = '10%'").unwrap();
+    assert!(options("").unwrap().has_default_min_free);
+    let explicit = options("[store]\nmin_free_space = '10%'").unwrap();
     assert!(!explicit.has_default_min_free);
     let valid = "[store]\nmin_free_space = '2GB'\nalert_after = '5m'";
     assert_eq!(values(valid).unwrap(), (MinFree::Bytes(2_000_000_000), 300));
@@ -57,22 +74,17 @@ fn storage_alert_settings_have_defaults_and_limits() {
     assert_eq!(fields(&values(invalid).unwrap_err()).len(), 2);
 }
 
-fn storage(text: &str) -> Result<ExtraOptions, Problems> {
-    let (daemon, flags) = Default::default();
-    check::check_with(&daemon, &flags, file(text), false).map(|it| it.2)
-}
-
 #[test]
 fn logs_are_kept_forever_unless_a_period_of_at_least_a_day_is_set() {
     let days = |text| {
-        let it = storage(text).unwrap().retention;
+        let it = options(text).unwrap().retention;
         [it.audit, it.deliveries, it.incidents].map(|it| it.map(|it| it.as_secs() / 86_400))
     };
     assert_eq!(days(""), [None; 3]);
     let set = "[store]\naudit_retention = '365d'\ndelivery_retention = '1d'\nincident_retention = 'forever'";
     assert_eq!(days(set), [Some(365), Some(1), None]);
     let invalid = "[store]\naudit_retention = '6m'\ndelivery_retention = '0'";
-    assert_eq!(fields(&storage(invalid).unwrap_err()).len(), 2);
+    assert_eq!(fields(&options(invalid).unwrap_err()).len(), 2);
 }
 
 #[test]
@@ -80,7 +92,7 @@ fn the_api_rate_has_a_default_and_zero_disables_it() {
     let rate = |flag: Option<&str>, text| {
         let mut daemon = DaemonFlags::default();
         daemon.flags.api_rate = flag.map(str::to_owned);
-        check::check(&daemon, file(text)).map(|(it, _)| it.api_rate.map(NonZeroU32::get))
+        validate(&daemon, file(text)).map(|(it, _)| it.api_rate.map(NonZeroU32::get))
     };
     assert_eq!(rate(None, ""), Ok(Some(60)));
     assert_eq!(rate(None, "[api]\nrate = 600"), Ok(Some(600)));
@@ -94,7 +106,7 @@ fn sign_up_is_disabled_by_default_and_requires_an_smtp_server() {
     let sign_up = |flag, text: &str| {
         let mut daemon = DaemonFlags::default();
         daemon.flags.sign_up = flag;
-        check::check(&daemon, file(text)).map(|(it, _)| it.sign_up)
+        validate(&daemon, file(text)).map(|(it, _)| it.sign_up)
     };
     let smtp = "[smtp]\nurl = \"smtp://h\"\nfrom = \"a@example.org\"\n";
     let enabled = format!("{smtp}[accounts]\nsign_up = true");
@@ -107,7 +119,7 @@ fn sign_up_is_disabled_by_default_and_requires_an_smtp_server() {
 
 #[test]
 fn smtp_settings_without_a_url_apply_to_the_stored_server_or_name_its_command() {
-    let hello = storage("[smtp]\nhello = 'mon.example.org'").unwrap();
+    let hello = options("[smtp]\nhello = 'mon.example.org'").unwrap();
     assert!(hello.smtp_hello.is_some());
     for (text, expected) in [
         ("[smtp]\nhello = 'a b'", "is not a valid hostname"),
@@ -115,7 +127,7 @@ fn smtp_settings_without_a_url_apply_to_the_stored_server_or_name_its_command() 
         ("[smtp]\nfrom = 'a@example.org'", "settings set --smtp-from"),
         ("[accounts]\nsign_up = true", "settings set --sign-up"),
     ] {
-        let problems = storage(text).unwrap_err().to_string();
+        let problems = options(text).unwrap_err().to_string();
         assert!(problems.contains(expected), "{problems}");
     }
 }
@@ -150,7 +162,7 @@ fn a_complete_config_file_is_parsed() {
         filter = "debug"
         format = "json"
     "#;
-    let (options, logging) = check::check(&DaemonFlags::default(), file(text)).unwrap();
+    let (options, logging) = validate(&DaemonFlags::default(), file(text)).unwrap();
     assert_eq!(options.data, Path::new("/var/lib/vigilmon"));
     assert_eq!(options.http.to_string(), "0.0.0.0:80");
     assert_eq!(options.grpc_names, ["203.0.113.5", "mon.example.org"]);
@@ -170,10 +182,10 @@ fn flags_override_the_file_which_overrides_defaults() {
     daemon.flags.grpc = Some("127.0.0.1:2".to_owned());
     daemon.flags.smtp_url = Some("smtp://h".to_owned());
     daemon.flags.smtp_from = Some("a@example.org".to_owned());
-    let (options, _) = check::check(&daemon, file(text)).unwrap();
+    let (options, _) = validate(&daemon, file(text)).unwrap();
     assert_eq!((options.http.port(), options.grpc.port()), (1, 2));
     daemon.flags.http = Some("127.0.0.1:3".to_owned());
-    let (options, _) = check::check(&daemon, file(text)).unwrap();
+    let (options, _) = validate(&daemon, file(text)).unwrap();
     assert_eq!(options.http.port(), 3);
     assert_eq!(options.data, Path::new(DATA_DEFAULT));
 }
@@ -198,7 +210,7 @@ on_damage = "restore"
 [log]
 format = 3
 "#;
-    let problems = check::check(&DaemonFlags::default(), file(text)).unwrap_err();
+    let problems = validate(&DaemonFlags::default(), file(text)).unwrap_err();
     let message = problems.to_string();
     for place in [
         "1: data",
@@ -227,14 +239,14 @@ fn too_many_certificate_names_are_rejected() {
         grpc_names: (0..=50).map(|n| format!("n{n}.example")).collect(),
         ..Flags::default()
     };
-    let problems = flags.check(&[]).unwrap_err();
+    let problems = flag_problems(flags, Vec::new());
     assert_eq!(fields(&problems), ["--grpc-names"]);
     assert!(problems.to_string().contains("at most 50"), "{problems}");
 }
 
 /// The `Debug` output of the options parsed from a config file.
 fn outcome(text: &str) -> String {
-    let checked = check::check(&DaemonFlags::default(), file(text));
+    let checked = validate(&DaemonFlags::default(), file(text));
     format!(
         "{:?}",
         checked.unwrap_or_else(|wrong| panic!("{wrong}:\n{text}"))
@@ -291,7 +303,7 @@ fn the_ca_file_for_channels_is_read_and_validated() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("ca.pem");
     let text = format!("[channels]\nca_file = '{}'\n", path.display());
-    let check = || check::check(&DaemonFlags::default(), file(&text));
+    let check = || validate(&DaemonFlags::default(), file(&text));
     assert!(
         check()
             .unwrap_err()

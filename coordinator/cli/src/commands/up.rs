@@ -20,7 +20,7 @@ use vigilmon_common::redact::Secret;
 use vigilmon_common::schedule::Limits;
 use vigilmon_coordinator::app::{App, Coordinator, Local};
 use vigilmon_coordinator::health;
-use vigilmon_coordinator::options::{DaemonFlags, ExtraOptions, Flags, Options, StorageFlags};
+use vigilmon_coordinator::options::{DaemonFlags, Flags, Options, StorageFlags};
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
 use vigilmon_runtime::settings::{Settings, all_over};
 use vigilmon_runtime::signals::Signals;
@@ -112,12 +112,12 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         metrics: args.metrics.clone(),
         ..DaemonFlags::default()
     };
-    let checked = flags.check_with(&args.storage, args.health);
+    let checked = flags.check(&args.storage, args.health);
     let checked = checked.map_err(|found| problems.extend(found));
     let specified = all_over("--references", &args.references, Vec::new());
     let references = references::read(&specified, &mut problems);
     let checks = args.checks.check(&mut Settings::default(), &mut problems);
-    let (mut options, logging, extra) = match checked {
+    let (mut options, logging) = match checked {
         Ok(checked) if problems.is_empty() => checked,
         _ => {
             output::problems(&problems);
@@ -161,7 +161,6 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         .build()?;
     match runtime.block_on(serve(
         options,
-        extra,
         &references,
         checks,
         args.demo,
@@ -206,7 +205,6 @@ async fn apply(desired: ParsedFiles, context: &Path) -> Result<(), Failure> {
 /// Runs until a shutdown signal. Returns the failure if the configuration cannot be applied.
 async fn serve(
     options: Options,
-    extra: ExtraOptions,
     references: &[HostPort],
     checks: CheckOptions,
     demo: bool,
@@ -218,13 +216,13 @@ async fn serve(
     let clock = SystemClock::shared();
     let regions = options.regions.clone();
     let local = Local {
+        has_built_in_agents: true,
         probe_addresses: Some(probe_addresses(&options)),
         waits_for: regions.iter().map(agent_description).collect(),
         demo,
     };
     let limits = vigilmon_runtime::capacity::reserve_built_in(regions.len());
-    let extra = extra.with_built_in_agents();
-    let coordinator = Coordinator::start(options, extra, local, SharedClock::clone(&clock)).await?;
+    let coordinator = Coordinator::start(options, local, SharedClock::clone(&clock)).await?;
     if let Some(context) = coordinator.standing_by(&stop).await {
         // Apply now. Applying at failover would undo the edits made in the meantime.
         if let Some(desired) = desired.take()

@@ -8,6 +8,6 @@ pub(crate) use vigilmon_coordinator::arguments::version;
 pub(in crate::commands) fn command_lines() -> [Command; 2] {
     [
         vigilmon_agent::flags::DaemonFlags::command(),
-        vigilmon_coordinator::arguments::CommandLine::command(),
+        vigilmon_coordinator::arguments::Arguments::command(),
     ]
 }

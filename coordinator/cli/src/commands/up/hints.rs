@@ -9,7 +9,6 @@ use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory};
 use regex::Regex;
-use vigilmon_coordinator::arguments::CommandLine;
 
 use crate::Arguments;
 
@@ -41,7 +40,7 @@ const PAIRS: [(&str, &str); 2] = [
 fn hints_use_only_existing_commands_flags_and_variables() {
     let mut programs = [
         Arguments::command(),
-        CommandLine::command(),
+        vigilmon_coordinator::arguments::Arguments::command(),
         vigilmon_agent::flags::DaemonFlags::command().name("vigilmon-agent"),
     ];
     let mut known = BTreeSet::from(WITHOUT_ARGUMENT.map(str::to_owned));
