@@ -116,24 +116,8 @@ pub struct Flags {
     /// if live, 1 if not)
     #[arg(long, conflicts_with = "check_config")]
     pub health: bool,
-}
-
-// All flags of the daemon. `Flags` supplies the command's description, which a doc comment here
-// would replace.
-#[derive(Clone, Debug, Parser)]
-#[command(name = "vigilmon-agent")]
-pub struct DaemonFlags {
-    #[command(flatten)]
-    pub flags: Flags,
     #[command(flatten)]
     shared: CheckFlags,
-}
-
-impl DaemonFlags {
-    /// Like [`Flags::check`].
-    pub fn check(&self, env: &Surroundings) -> Result<(Plan, CheckOptions), Problems> {
-        check::check(&self.flags, &self.shared, env)
-    }
 }
 
 /// The process environment, injected so that tests do not need a separate process.
@@ -163,6 +147,7 @@ impl Surroundings {
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub options: Options,
+    pub checks: CheckOptions,
     /// The directory for local storage, if enabled.
     pub data: Option<PathBuf>,
     /// The listen address for metrics and health probes, if enabled.
@@ -178,7 +163,7 @@ impl Flags {
     /// # Errors
     /// All settings that are missing, malformed or unreadable.
     pub fn check(&self, env: &Surroundings) -> Result<Plan, Problems> {
-        check::check(self, &CheckFlags::default(), env).map(|(plan, _)| plan)
+        check::check(self, env)
     }
 }
 

@@ -7,7 +7,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio_util::sync::CancellationToken;
 use tracing::error;
-use vigilmon_agent::flags::{CheckOptions, DaemonFlags, Plan, Surroundings};
+use vigilmon_agent::flags::{Flags, Plan, Surroundings};
 use vigilmon_agent::{Agent, Control, Options, Threads, http};
 use vigilmon_model::redact::contains_token;
 use vigilmon_runtime::clock::SystemClock;
@@ -25,11 +25,10 @@ fn main() -> ExitCode {
              hint: set VIGILMON_AGENT_TOKEN to the token, or specify a file with --token-file\n",
         );
     }
-    let daemon: DaemonFlags = environment::parse();
-    let flags = &daemon.flags;
+    let flags: Flags = environment::parse();
     let surroundings = Surroundings::of_process();
-    let (plan, checks) = match daemon.check(&surroundings) {
-        Ok(checked) => checked,
+    let plan = match flags.check(&surroundings) {
+        Ok(plan) => plan,
         Err(problems) => return misused(&settings::complaint("vigilmon-agent", &problems)),
     };
     if flags.check_config {
@@ -51,7 +50,7 @@ fn main() -> ExitCode {
             }
         };
     }
-    let run = |runtime: Runtime| runtime.block_on(run(&daemon, &surroundings, plan, checks, &logs));
+    let run = |runtime: Runtime| runtime.block_on(run(&flags, &surroundings, plan, &logs));
     let code = match runtime.and_then(run) {
         Ok(code) => code,
         Err(error) => {
@@ -71,10 +70,9 @@ async fn check_health(plan: &Plan) -> anyhow::Result<()> {
 }
 
 async fn run(
-    flags: &DaemonFlags,
+    flags: &Flags,
     surroundings: &Surroundings,
     plan: Plan,
-    checks: CheckOptions,
     logs: &Logs,
 ) -> anyhow::Result<ExitCode> {
     let supervisor = Supervisor::new(CancellationToken::new());
@@ -93,7 +91,7 @@ async fn run(
     let started_with = plan.options.clone();
     let clock = SystemClock::shared();
     let (options, threads) = (plan.options, Threads::up_to_cpu_count());
-    let agent = Agent::start(options, plan.data, checks, threads, clock, &supervisor)?;
+    let agent = Agent::start(options, plan.data, plan.checks, threads, clock, &supervisor)?;
     if let Some(listener) = listener {
         http::open(listener, &agent, &supervisor);
     }
@@ -123,7 +121,7 @@ async fn run(
 
 /// Rereads the settings and applies the reloadable ones. On error, keeps the current settings.
 async fn reload(
-    flags: &DaemonFlags,
+    flags: &Flags,
     surroundings: &Surroundings,
     started_with: &Options,
     control: &Control,
@@ -131,7 +129,7 @@ async fn reload(
 ) {
     service::reloading();
     let changed = async {
-        let (plan, _) = flags.check(surroundings)?;
+        let plan = flags.check(surroundings)?;
         let (old, new) = (started_with, &plan.options);
         // The coordinator would reject the new token, because region and name cannot be reloaded.
         anyhow::ensure!(

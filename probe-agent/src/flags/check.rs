@@ -16,18 +16,14 @@ use vigilmon_runtime::settings::{Settings, Sourced, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::{networks, proxy, tls};
 
-use super::{CheckFlags, CheckOptions, Flags, Plan, Surroundings, token};
+use super::{Flags, Plan, Surroundings, token};
 use crate::check::references;
 use crate::options::{Coordinators, InvalidCoordinator, Options};
 
 const FILTER_DEFAULT: &str = "info";
 
 /// Validates all settings. Problems with the config file itself are listed last.
-pub(super) fn check(
-    flags: &Flags,
-    shared: &CheckFlags,
-    env: &Surroundings,
-) -> Result<(Plan, CheckOptions), Problems> {
+pub(super) fn check(flags: &Flags, env: &Surroundings) -> Result<Plan, Problems> {
     let file = flags.config.as_deref().map(Settings::read);
     let mut file = file.unwrap_or_default();
     let mut problems = Problems::none();
@@ -72,7 +68,7 @@ pub(super) fn check(
         reject_token(&place, &value.to_string_lossy(), &mut problems);
         value
     });
-    let shared = shared.check(&mut file, &mut problems);
+    let shared = flags.shared.check(&mut file, &mut problems);
     problems.extend(file.finish());
     let (Some(coordinators), Some(region), Some(name), Some(token)) =
         (coordinators, region, name, token)
@@ -100,12 +96,13 @@ pub(super) fn check(
     };
     let plan = Plan {
         options,
+        checks: shared,
         data: data.or_else(|| env.state_directory.clone()),
         metrics,
         log_filter,
         log_format,
     };
-    problems.or((plan, shared))
+    problems.or(plan)
 }
 
 /// Without a usable token, it is unknown whether the coordinator and the region must be set.

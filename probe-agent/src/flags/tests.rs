@@ -135,8 +135,8 @@ fn scripts_need_an_existing_directory_and_a_valid_limit() {
     let config = format!("--config={}", path.display());
     let check = |arguments: &[&str]| {
         let required = ["agent", "--coordinator=https://a:8441", "--region=eu"];
-        let flags = DaemonFlags::parse_from([&required, arguments].concat());
-        flags.check(&token("vta_0123")).map(|(_, it)| it.scripts)
+        let flags = Flags::parse_from([&required, arguments].concat());
+        flags.check(&token("vta_0123")).map(|it| it.checks.scripts)
     };
     assert!(check(&[]).unwrap().is_none());
     let scripts = check(&[&config]).unwrap().unwrap();
@@ -176,8 +176,8 @@ fn revocation_checks_are_enabled_unless_a_flag_or_the_file_disables_them() {
             "--region=eu",
             &config,
         ];
-        let flags = DaemonFlags::parse_from([&required, flags].concat());
-        let (_, options) = flags.check(&token("vta_0123")).unwrap();
+        let flags = Flags::parse_from([&required, flags].concat());
+        let options = flags.check(&token("vta_0123")).unwrap().checks;
         assert_eq!(options.no_revocation_checks, expected, "{text}");
     }
 }

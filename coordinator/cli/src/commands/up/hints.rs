@@ -41,7 +41,7 @@ fn hints_use_only_existing_commands_flags_and_variables() {
     let mut programs = [
         Arguments::command(),
         vigilmon_coordinator::arguments::Arguments::command(),
-        vigilmon_agent::flags::DaemonFlags::command().name("vigilmon-agent"),
+        vigilmon_agent::flags::Flags::command(),
     ];
     let mut known = BTreeSet::from(WITHOUT_ARGUMENT.map(str::to_owned));
     for program in &mut programs {
