@@ -145,7 +145,7 @@ impl<P: Probe> Runner<P> {
             metrics: parts.metrics,
             commands: parts.commands,
             scheduler: parts.scheduler,
-            session: AgentEnd::new(parts.settings, now.wall).with_compact_upserts(),
+            session: AgentEnd::new(parts.settings, now.wall),
             pending_effects: VecDeque::new(),
             checks: JoinSet::new(),
             address_checks: AddressChecks::default(),
@@ -245,13 +245,7 @@ impl<P: Probe> Runner<P> {
             Wakeup::Storage(event) => {
                 let (storage, now) = (self.storage.as_mut(), self.clock.now().wall);
                 if let Some(saved) = storage.and_then(|storage| storage.on(event, now)) {
-                    if let Some(assignment) = saved.assignment {
-                        self.session.restore_assignment(assignment);
-                    }
-                    self.session(agent::Input::Restored(agent::Saved {
-                        assignment: None,
-                        results: saved.results,
-                    }));
+                    self.session(agent::Input::Restored(saved));
                 }
             }
             Wakeup::Time => {

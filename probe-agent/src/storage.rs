@@ -15,9 +15,7 @@ use tokio::sync::mpsc;
 use tracing::warn;
 use vigilmon_model::name::Name;
 use vigilmon_model::redact::Secret;
-use vigilmon_model::result::CheckResult;
-use vigilmon_model::schedule::CompactAssignment;
-use vigilmon_model::session::agent::{self, AgentEnd, Checkpoints};
+use vigilmon_model::session::agent::{AgentEnd, Checkpoint, Checkpoints, Saved};
 use vigilmon_model::time::Time;
 
 use crate::options::Options;
@@ -29,16 +27,6 @@ use worker::Worker;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// One regular write and the two final ones.
 const QUEUE_MAX: usize = 3;
-
-type Checkpoint = agent::Checkpoint<CompactAssignment>;
-type SavedAssignment = agent::SavedAssignment<CompactAssignment>;
-
-/// The contents of both files.
-#[derive(Debug)]
-pub(crate) struct Saved {
-    pub(crate) assignment: Option<SavedAssignment>,
-    pub(crate) results: Vec<CheckResult>,
-}
 
 /// An event from the storage thread.
 #[derive(Debug)]
@@ -113,7 +101,7 @@ impl Storage {
     /// Starts the write that is due, if any.
     pub(crate) fn save(&mut self, session: &AgentEnd, now: Time) {
         let checkpoints = self.checkpoints.as_mut();
-        if let Some(checkpoint) = checkpoints.and_then(|due| due.next_as(session, now)) {
+        if let Some(checkpoint) = checkpoints.and_then(|due| due.next(session, now)) {
             self.submit(checkpoint);
         }
     }

@@ -11,7 +11,7 @@ use vigilmon_common::name::Name;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Phases};
 use vigilmon_common::schedule::{
-    self, CheckRequest, DueRun, Now, SCRIPTS_DEFAULT, Scheduler, Target, Ticket,
+    self, CheckRequest, CompactAssignment, DueRun, Now, SCRIPTS_DEFAULT, Scheduler, Target, Ticket,
 };
 use vigilmon_common::session::agent::{AgentEnd, Effect, Input, Limits, Settings, What};
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
@@ -235,21 +235,21 @@ impl Agent {
                 // A check that is due in this millisecond still belongs to the previous assignment.
                 self.schedule(schedule::Input::Unassign(change.removes.clone()));
                 self.load.assigned(&self.sim, self.number, &change);
-                let upserts = change.upserts.into_iter().map(|upsert| upsert.assignment);
+                let upserts = change.upserts.into_iter();
                 let world = &self.sim.world;
                 let (denied, accepted): (Vec<_>, Vec<_>) = upserts.partition(|it| {
-                    let host = world.host(world.monitor(it.monitor));
+                    let host = world.host(world.monitor(it.monitor()));
                     world.rejects_assignments()
-                        && (world.declines(self.region, it.check.kind.host())
+                        && (world.declines(self.region, it.check().kind.host())
                             || self.obstacle(host) == Some(Obstacle::AddressDenied))
                 });
                 let mut rejects = change.rejects;
                 rejects.extend(denied.iter().map(|it| Reject {
-                    monitor: it.monitor,
+                    monitor: it.monitor(),
                     why: RejectWhy::AddressDenied,
                     text: String::new(),
                 }));
-                let denied = denied.iter().map(|it| it.monitor).collect();
+                let denied = denied.iter().map(CompactAssignment::monitor).collect();
                 self.schedule(schedule::Input::Unassign(denied));
                 self.schedule(schedule::Input::Assign(accepted));
                 if let Some(position) = change.position {

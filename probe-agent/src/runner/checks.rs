@@ -9,7 +9,7 @@ use vigilmon_model::id::AgentId;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::result::{CheckResult, Run};
 use vigilmon_model::schedule;
-use vigilmon_model::schedule::{DueRun, Effect, Now, Scheduler, Ticket};
+use vigilmon_model::schedule::{DueRun, Effect, Now, Ticket};
 use vigilmon_model::session::agent;
 use vigilmon_model::session::messages::{Gap, GapReason};
 use vigilmon_model::time::Time;
@@ -54,19 +54,12 @@ pub(super) type CheckTaskResult = Result<(Id, FinishedCheck), JoinError>;
 impl<P: Probe> Runner<P> {
     /// Passes an input to the scheduler and performs the resulting effects.
     pub(super) fn schedule(&mut self, input: schedule::Input) {
-        self.with_scheduler(|scheduler, now, effects| scheduler.on(input, now, effects));
-    }
-
-    pub(super) fn with_scheduler(
-        &mut self,
-        call: impl FnOnce(&mut Scheduler, Now, &mut Vec<Effect>),
-    ) {
         let now = self.clock.now();
         if self.stopping.is_some() {
             return;
         }
         let mut effects = Vec::new();
-        call(&mut self.scheduler, now, &mut effects);
+        self.scheduler.on(input, now, &mut effects);
         for effect in effects {
             match effect {
                 Effect::Start(run, ticket) => self.start(run, ticket, now),

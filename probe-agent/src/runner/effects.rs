@@ -118,18 +118,17 @@ impl<P: Probe> Runner<P> {
     }
 
     fn apply_assignment_change(&mut self, change: Change) {
-        let changed = self.session.take_upserts();
         if change.is_restored() {
-            let monitors = changed.len();
+            let monitors = change.upserts.len();
             info!(
                 monitors,
                 "checking saved monitors until the coordinator is reachable"
             );
         }
         let mut rejects = change.rejects;
-        let mut upserts = Vec::with_capacity(changed.len());
+        let mut upserts = Vec::with_capacity(change.upserts.len());
         let mut removes = change.removes;
-        for upsert in changed {
+        for upsert in change.upserts {
             // Beyond that, the coordinator learns of the denied address from each check's result.
             let can_be_listed = rejects.len() < self.session.room_for_rejects();
             match denied(&upsert, &self.addresses).filter(|_| can_be_listed) {
@@ -145,9 +144,7 @@ impl<P: Probe> Runner<P> {
         self.paths.reassign(&upserts, &removes);
         self.cancel_discarded_trace();
         self.schedule(schedule::Input::Unassign(removes));
-        self.with_scheduler(|scheduler, now, effects| {
-            scheduler.assign_compact(upserts, now, effects)
-        });
+        self.schedule(schedule::Input::Assign(upserts));
         if let Some(position) = change.position {
             self.session(agent::Input::Applied { position, rejects });
         } else if !self.is_leaving() {

@@ -9,13 +9,13 @@ use std::time::Duration;
 use prost::Message;
 use vigilmon_model::id::AgentId;
 use vigilmon_model::result::CheckResult;
+use vigilmon_model::session::agent::SavedAssignment;
 use vigilmon_model::session::assignment::Assigned;
 use vigilmon_model::time::Time;
 use vigilmon_proto::convert::result::{result_from_wire, result_to_wire};
 use vigilmon_proto::convert::session::{assigned_from_wire, assigned_to_wire};
 use vigilmon_proto::v1;
 
-use super::SavedAssignment;
 use super::cipher::Cipher;
 
 pub(super) const ASSIGNMENT: &str = "assignment";

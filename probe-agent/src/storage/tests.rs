@@ -8,7 +8,8 @@ use vigilmon_model::identity::Place;
 use vigilmon_model::monitor::{CheckHash, HttpSpec, Kind};
 use vigilmon_model::outcome::Outcome;
 use vigilmon_model::result::{CheckResult, Phases, Run};
-use vigilmon_model::schedule::{Assignment, CheckSpec};
+use vigilmon_model::schedule::{Assignment, CheckSpec, CompactAssignment};
+use vigilmon_model::session::agent::SavedAssignment;
 
 use super::directory::{self, Directory, FILE_MAX};
 use super::format::{self, ASSIGNMENT, InvalidFile, Now, RESULTS};

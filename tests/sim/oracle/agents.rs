@@ -146,10 +146,8 @@ impl Load {
         self.0
             .retain(|monitor, _| !change.removes.contains(monitor));
         for upsert in &change.upserts {
-            self.0.insert(
-                upsert.assignment.monitor,
-                (upsert.assignment.clone(), Vec::new()),
-            );
+            self.0
+                .insert(upsert.monitor(), (upsert.clone().into(), Vec::new()));
         }
         let held = self.0.values().map(|(assignment, _)| assignment);
         let mut digest = AssignmentDigest::EMPTY;

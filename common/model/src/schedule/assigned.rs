@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use super::assignment::{Assignment, CheckSpec};
+use super::assignment::CheckSpec;
 use super::compact::CompactAssignment;
 use super::concurrency::{Class, Destination, Permit, Pool};
 use super::events::{DueRun, Now};
@@ -187,11 +187,11 @@ impl AssignedMonitors {
 }
 
 impl Scheduler {
-    pub(super) fn assign(&mut self, list: Vec<impl Into<CompactAssignment>>, now: Now) {
+    pub(super) fn assign(&mut self, list: Vec<CompactAssignment>, now: Now) {
         let mut pending = Vec::new();
         let waiting = OnceCell::new();
         for assignment in list {
-            let index = self.upsert(assignment.into(), &waiting, now);
+            let index = self.upsert(assignment, &waiting, now);
             let entry = index.and_then(|index| Some((index, self.assigned.get(index)?)));
             pending.extend(entry.map(|(index, entry)| PendingCheck {
                 monitor: entry.assignment.monitor(),
@@ -241,19 +241,6 @@ impl Scheduler {
                 self.load.waiting = self.load.waiting.saturating_sub(1);
             }
         }
-    }
-
-    pub(super) fn swap(&mut self, list: Vec<Assignment>, now: Now) {
-        let kept: HashSet<_> = list.iter().map(|a| a.monitor).collect();
-        let removed: Vec<_> = self
-            .assigned
-            .index_by_id
-            .keys()
-            .filter(|monitor| !kept.contains(monitor))
-            .copied()
-            .collect();
-        self.unassign(&removed);
-        self.assign(list, now);
     }
 
     /// Inserts or updates a monitor and arms its timer. Returns its index if it needs a first

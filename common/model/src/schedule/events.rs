@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::assignment::{Assignment, CheckSpec};
+use super::assignment::CheckSpec;
+use super::compact::CompactAssignment;
 use super::concurrency::Permit;
 use super::timers::RunRef;
 use crate::id::MonitorId;
@@ -27,11 +28,9 @@ pub struct Now {
 #[derive(Debug)]
 pub enum Input {
     /// Monitors that are new or changed.
-    Assign(Vec<Assignment>),
+    Assign(Vec<CompactAssignment>),
     /// Monitors that are no longer assigned.
     Unassign(Vec<MonitorId>),
-    /// Replaces the entire assignment.
-    Swap(Vec<Assignment>),
     /// An on-demand check request.
     Ask(CheckRequest),
     /// A run that was started has ended.

@@ -4,7 +4,6 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use super::assigned::{AssignedMonitors, Entry};
-use super::compact::CompactAssignment;
 use super::concurrency::{ByPool, ConcurrencyLimits, Limits, POOLS, Permit, Pool};
 use super::events::{Completion, Effect, Input, Load, Now, Ticket};
 use super::first::FirstChecks;
@@ -80,27 +79,10 @@ impl Scheduler {
         match input {
             Input::Assign(list) => self.assign(list, now),
             Input::Unassign(list) => self.unassign(&list),
-            Input::Swap(list) => self.swap(list, now),
             Input::Ask(request) => self.add_request(request, now, effects),
             Input::Finished(ticket) => self.finished(ticket, now, effects),
             Input::Tick => {}
         }
-        self.start_due(now, effects);
-    }
-
-    /// Like [`Input::Assign`].
-    pub fn assign_compact(
-        &mut self,
-        list: Vec<CompactAssignment>,
-        now: Now,
-        effects: &mut Vec<Effect>,
-    ) {
-        self.fire_due_timers(now, effects);
-        self.assign(list, now);
-        self.start_due(now, effects);
-    }
-
-    fn start_due(&mut self, now: Now, effects: &mut Vec<Effect>) {
         self.begin_first_checks(now);
         self.fire_due_timers(now, effects);
         for pool in POOLS {

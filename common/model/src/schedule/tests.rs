@@ -119,6 +119,10 @@ impl World {
         }
     }
 
+    pub(super) fn assign(&mut self, list: Vec<Assignment>) {
+        self.on(Input::Assign(list.into_iter().map(Into::into).collect()));
+    }
+
     pub(super) fn on(&mut self, input: Input) {
         let mut effects = Vec::new();
         self.scheduler.on(input, self.now, &mut effects);

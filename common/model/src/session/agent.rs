@@ -21,7 +21,6 @@ use crate::id::{BootId, Epoch, SessionId};
 use crate::name::{Name, Region};
 use crate::outcome::Reason;
 use crate::result::CheckResult;
-use crate::schedule::CompactAssignment;
 use crate::session::assignment::{Position, Reject};
 use crate::session::messages::{Ack, AgentMessage, Batch, CloseReason, CoordinatorMessage, Gap};
 use crate::time::Time;
@@ -187,7 +186,7 @@ pub struct AgentEnd {
     disconnected_since: Option<Time>,
     contact: Contact,
     /// A saved assignment that has been neither applied nor superseded.
-    fallback: Option<SavedAssignment<CompactAssignment>>,
+    fallback: Option<SavedAssignment>,
     is_stopping: bool,
     disconnect_reason: Option<DisconnectReason>,
 }
@@ -212,20 +211,6 @@ impl AgentEnd {
             is_stopping: false,
             disconnect_reason: None,
         }
-    }
-
-    /// Leaves [`Change::upserts`] empty, because building all specifications together would take
-    /// several times the agent's usual memory. Call [`Self::take_upserts`] for each [`Effect::Apply`].
-    #[must_use]
-    pub fn with_compact_upserts(mut self) -> Self {
-        self.assignment.compact_upserts = Some(Vec::new());
-        self
-    }
-
-    /// The new and changed monitors. See [`Self::with_compact_upserts`].
-    pub fn take_upserts(&mut self) -> Vec<CompactAssignment> {
-        let upserts = self.assignment.compact_upserts.as_mut();
-        upserts.map(std::mem::take).unwrap_or_default()
     }
 
     /// Handles an input and appends the resulting actions to `out`.

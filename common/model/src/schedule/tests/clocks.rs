@@ -7,9 +7,7 @@ const N: u16 = 200;
 
 fn steady(interval: Duration) -> World {
     let mut world = World::new(Limits::default());
-    world.on(Input::Assign(
-        (0..N).map(|n| assignment(n, interval)).collect(),
-    ));
+    world.assign((0..N).map(|n| assignment(n, interval)).collect());
     world.advance(interval * 3);
     world
 }

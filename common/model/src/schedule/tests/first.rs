@@ -55,7 +55,7 @@ fn forty_monitors_of_one_site_stay_within_a_typical_rate_limit() {
                 place: Place::new(region, 3, 0, 1).unwrap(),
                 ..on_host(batch * 40 + n, secs(30), "site.example.org")
             });
-            world.on(Input::Assign(pages.collect()));
+            world.assign(pages.collect());
             world.advance(secs(90));
             requests.extend(world.starts.iter().map(|start| start.at));
         }
@@ -72,9 +72,9 @@ fn forty_monitors_of_one_site_stay_within_a_typical_rate_limit() {
 fn a_monitor_added_while_hundreds_wait_is_checked_immediately() {
     let mut world = World::new(Limits::default());
     let many = (1..=600).map(|n| assignment(n, secs(300)));
-    world.on(Input::Assign(many.collect()));
+    world.assign(many.collect());
     world.advance(secs(20));
-    world.on(Input::Assign(vec![assignment(0, secs(300))]));
+    world.assign(vec![assignment(0, secs(300))]);
     world.advance(SPACING);
     assert_eq!(world.starts_of(0).len(), 1);
 }
@@ -83,7 +83,7 @@ fn a_monitor_added_while_hundreds_wait_is_checked_immediately() {
 fn monitors_with_long_intervals_do_not_wait_for_their_slots() {
     let mut world = World::new(Limits::default());
     let pages = (0..40).map(|n| on_host(n, secs(3600), "site.example.org"));
-    world.on(Input::Assign(pages.collect()));
+    world.assign(pages.collect());
     world.advance(HOST_SPACING * 40);
     let checked: HashSet<_> = world.starts.iter().map(|start| start.monitor).collect();
     assert_eq!(checked.len(), 40);
@@ -93,14 +93,10 @@ fn monitors_with_long_intervals_do_not_wait_for_their_slots() {
 fn an_interval_change_keeps_a_pending_first_check() {
     let mut world = World::new(Limits::default());
     let pages = (0..40).map(|n| on_host(n, secs(3600), "site.example.org"));
-    world.on(Input::Assign(pages.collect()));
+    world.assign(pages.collect());
     world.advance(secs(5));
     let waits = (0..40).find(|&n| world.starts_of(n).is_empty()).unwrap();
-    world.on(Input::Assign(vec![on_host(
-        waits,
-        secs(7200),
-        "site.example.org",
-    )]));
+    world.assign(vec![on_host(waits, secs(7200), "site.example.org")]);
     world.advance(secs(5));
     assert_eq!(world.starts_of(waits).len(), 1);
 }
@@ -110,7 +106,7 @@ fn all_agents_check_a_batch_in_the_same_order() {
     let order = |monitors: Vec<u16>| {
         let mut world = World::new(Limits::default());
         let list = monitors.into_iter().map(|n| assignment(n, secs(3600)));
-        world.on(Input::Assign(list.collect()));
+        world.assign(list.collect());
         world.advance(secs(5));
         let first = world.starts.iter().take(6).map(|start| start.monitor);
         first.collect::<HashSet<_>>()
@@ -122,18 +118,14 @@ fn all_agents_check_a_batch_in_the_same_order() {
 fn a_slot_at_the_end_of_the_first_interval_starts_at_the_next_start_step() {
     let interval = secs(16);
     let mut world = World::new(Limits::default());
-    world.on(Input::Assign(vec![on_host(
-        0,
-        interval,
-        "site.example.org",
-    )]));
+    world.assign(vec![on_host(0, interval, "site.example.org")]);
     world.advance(millis(777));
     let end = world.now.monotonic + interval;
     let batch = (1..28).map(|n| on_host(n, interval, "site.example.org"));
-    world.on(Input::Assign(batch.collect()));
+    world.assign(batch.collect());
     // A newer batch goes first, so monitor 7 waits for its slot.
     let batch = (28..65).map(|n| on_host(n, interval, "site.example.org"));
-    world.on(Input::Assign(batch.collect()));
+    world.assign(batch.collect());
     world.advance(interval + START_STEP);
     let first = world.starts_of(7)[0];
     assert_eq!(first.at - first.lateness, end - millis(1));
@@ -159,7 +151,7 @@ proptest! {
             known += count;
             added.extend(batch.clone().map(|n| (n, world.now.monotonic)));
             let batch = batch.map(|n| on_host(n, interval, &host(n)));
-            world.on(Input::Assign(batch.collect()));
+            world.assign(batch.collect());
             world.advance(millis(pause));
         }
         world.advance(interval + START_STEP);
@@ -188,7 +180,7 @@ proptest! {
     ) {
         let mut world = World::new(Limits::default());
         let batch = (0..count).map(|n| on_host(n, secs(interval), "h.example.org"));
-        world.on(Input::Assign(batch.collect()));
+        world.assign(batch.collect());
         world.advance(secs(51));
         prop_assert_eq!(world.planned_slots().len(), usize::from(count));
         let first = first_checks(&world, secs(interval));
@@ -200,13 +192,13 @@ proptest! {
     #[test]
     fn one_added_monitor_is_checked_immediately(others in 0..200u16, interval in 1..4000u64) {
         let mut world = World::new(Limits::default());
-        world.on(Input::Assign((1..=others).map(|n| on_host(n, secs(20), "h.example.org")).collect()));
+        world.assign((1..=others).map(|n| on_host(n, secs(20), "h.example.org")).collect());
         world.advance(secs(30));
-        world.on(Input::Assign(vec![on_host(0, secs(interval), "h.example.org")]));
+        world.assign(vec![on_host(0, secs(interval), "h.example.org")]);
         prop_assert_eq!(world.starts_of(0).len(), 1);
         let mut edited = on_host(0, secs(interval), "h.example.org");
         edited.meaning = CheckHash(2);
-        world.on(Input::Assign(vec![edited]));
+        world.assign(vec![edited]);
         prop_assert_eq!(world.starts_of(0).len(), 2);
     }
 }

@@ -14,9 +14,7 @@ fn limits(checks: u32, per_destination: u32) -> Limits {
 fn the_concurrency_limit_is_never_exceeded() {
     let mut world = World::new(limits(2, 10));
     world.check_duration = millis(100);
-    world.on(Input::Assign(
-        (0..50).map(|n| assignment(n, secs(10))).collect(),
-    ));
+    world.assign((0..50).map(|n| assignment(n, secs(10))).collect());
     world.advance(secs(60));
     assert_eq!(world.peak, 2);
     assert!(
@@ -33,7 +31,7 @@ fn one_slow_host_holds_up_only_its_own_monitors() {
     world.check_duration = secs(3);
     let slow = (0..20).map(|n| on_host(n, secs(10), "slow.example.org"));
     let others = (20..40).map(|n| assignment(n, secs(10)));
-    world.on(Input::Assign(slow.chain(others).collect()));
+    world.assign(slow.chain(others).collect());
     world.advance(secs(30));
     let concurrent = |start: &Started| {
         let during = start.at..start.at + world.check_duration;
@@ -56,10 +54,7 @@ fn one_slow_host_holds_up_only_its_own_monitors() {
 fn a_check_that_cannot_start_in_time_ends_as_overload() {
     let mut world = World::new(limits(1, 10));
     world.check_duration = secs(60);
-    world.on(Input::Assign(vec![
-        assignment(1, secs(10)),
-        assignment(2, secs(10)),
-    ]));
+    world.assign(vec![assignment(1, secs(10)), assignment(2, secs(10))]);
     world.advance(secs(59));
     assert_eq!(world.starts_of(1).len(), 1);
     assert_eq!(world.starts_of(2).len(), 0);
@@ -77,9 +72,7 @@ fn every_slot_is_started_or_reported_as_overloaded_or_missed() {
     let mut world = World::new(limits(2, 10));
     world.check_duration = millis(700);
     let begin = world.now.wall;
-    world.on(Input::Assign(
-        (0..12).map(|n| assignment(n, secs(3))).collect(),
-    ));
+    world.assign((0..12).map(|n| assignment(n, secs(3))).collect());
     world.advance(secs(20));
     world.sleep(secs(17));
     world.on(Input::Tick);
@@ -114,11 +107,11 @@ fn every_slot_is_started_or_reported_as_overloaded_or_missed() {
 fn edits_of_a_waiting_monitor_do_not_accumulate_stale_entries() {
     let mut world = World::new(limits(1, 1));
     world.check_duration = secs(3600);
-    world.on(Input::Assign(vec![assignment(1, secs(3600))]));
+    world.assign(vec![assignment(1, secs(3600))]);
     for n in 0..10_000 {
         let mut edited = assignment(2, secs(3600));
         edited.meaning = CheckHash(n);
-        world.on(Input::Assign(vec![edited]));
+        world.assign(vec![edited]);
     }
     assert_eq!(world.scheduler.take_load().waiting, 1);
     assert!(world.scheduler.timers.len() < 2_000);

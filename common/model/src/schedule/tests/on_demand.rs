@@ -25,7 +25,7 @@ fn runs_of(world: &World, nonce: u64) -> Vec<(u32, Duration)> {
 #[test]
 fn on_demand_runs_start_immediately_and_keep_their_spacing() {
     let mut world = World::new(Limits::default());
-    world.on(Input::Assign(vec![assignment(1, secs(60))]));
+    world.assign(vec![assignment(1, secs(60))]);
     world.advance(secs(1));
     let now = world.now.monotonic;
     world.on(Input::Ask(request(9, Target::Assigned(id(1)), 3)));
@@ -38,7 +38,7 @@ fn on_demand_runs_start_immediately_and_keep_their_spacing() {
 fn runs_of_one_request_never_overlap() {
     let mut world = World::new(Limits::default());
     world.check_duration = secs(4);
-    world.on(Input::Assign(vec![assignment(1, secs(60))]));
+    world.assign(vec![assignment(1, secs(60))]);
     world.advance(secs(10));
     let now = world.now.monotonic;
     world.on(Input::Ask(request(9, Target::Assigned(id(1)), 2)));
@@ -49,7 +49,7 @@ fn runs_of_one_request_never_overlap() {
 #[test]
 fn the_delay_applies_and_a_duplicate_request_is_ignored() {
     let mut world = World::new(Limits::default());
-    world.on(Input::Assign(vec![assignment(1, secs(60))]));
+    world.assign(vec![assignment(1, secs(60))]);
     let now = world.now.monotonic;
     let mut late = request(9, Target::Assigned(id(1)), 1);
     late.delay = secs(1);
@@ -76,7 +76,7 @@ fn requests_for_unassigned_monitors_or_over_the_limit_are_rejected() {
     let mut world = World::new(Limits::default());
     world.on(Input::Ask(request(1, Target::Assigned(id(1)), 1)));
     assert_eq!(world.rejected, [(1, Refusal::NotAssigned)]);
-    world.on(Input::Assign(vec![assignment(1, secs(60))]));
+    world.assign(vec![assignment(1, secs(60))]);
     for nonce in 2..=6 {
         world.on(Input::Ask(request(nonce, Target::Assigned(id(1)), 1)));
     }
@@ -86,7 +86,7 @@ fn requests_for_unassigned_monitors_or_over_the_limit_are_rejected() {
 #[test]
 fn unassigning_a_monitor_cancels_its_requests() {
     let mut world = World::new(Limits::default());
-    world.on(Input::Assign(vec![assignment(1, secs(60))]));
+    world.assign(vec![assignment(1, secs(60))]);
     world.on(Input::Ask(request(9, Target::Assigned(id(1)), 5)));
     world.advance(millis(1500));
     world.on(Input::Unassign(vec![id(1)]));
@@ -103,9 +103,7 @@ fn on_demand_runs_get_a_permit_while_scheduled_runs_hang() {
     };
     let mut world = World::new(limits);
     world.check_duration = secs(10);
-    world.on(Input::Assign(
-        (0..40).map(|n| assignment(n, secs(30))).collect(),
-    ));
+    world.assign((0..40).map(|n| assignment(n, secs(30))).collect());
     world.advance(secs(5));
     assert_eq!(world.peak, 8);
     world.on(Input::Ask(request(9, Target::Assigned(id(39)), 1)));

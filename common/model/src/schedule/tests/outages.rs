@@ -13,7 +13,7 @@ fn outage(checks: u32, monitors: impl Iterator<Item = Assignment>) -> World {
         checks,
         ..Limits::default()
     });
-    world.on(Input::Assign(monitors.collect()));
+    world.assign(monitors.collect());
     world.advance(EVERY);
     world.starts.clear();
     world.hanging_below = HEALTHY;
@@ -237,7 +237,7 @@ fn a_batch_of_new_monitors_queues_behind_the_existing_ones() {
     for (checks, interval) in [(64, EVERY), (64, secs(600)), (20, EVERY), (20, secs(600))] {
         let mut world = outage(checks, (HEALTHY..1010).map(|n| assignment(n, EVERY)));
         let batch = (0..750).map(|n| assignment(n, interval));
-        world.on(Input::Assign(batch.collect()));
+        world.assign(batch.collect());
         world.advance(EVERY * 3 + HANG);
         assert!(world.scheduler.overload(world.now).is_some());
         assert!((HEALTHY..1010).all(|n| world.starts_of(n).len() >= 3));
@@ -248,7 +248,7 @@ fn a_batch_of_new_monitors_queues_behind_the_existing_ones() {
 fn a_monitor_that_is_added_during_an_overload_is_checked_first() {
     let mut world = outage(30, (0..400).map(|n| assignment(n, EVERY)));
     world.advance(EVERY);
-    world.on(Input::Assign(vec![assignment(HEALTHY, EVERY)]));
+    world.assign(vec![assignment(HEALTHY, EVERY)]);
     world.advance(HANG + secs(1));
     assert!(!world.starts_of(HEALTHY).is_empty());
 }

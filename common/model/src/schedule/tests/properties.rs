@@ -51,7 +51,7 @@ fn play(events: &[Event], world: &mut World) -> Touched {
                 touched.insert(id(*n), now);
                 let mut one = on_host(*n, secs(*interval), &format!("h{}.example.org", n % 3));
                 one.meaning = CheckHash(*check_hash);
-                world.on(Input::Assign(vec![one]));
+                world.assign(vec![one]);
             }
             Event::Unassign(n) => {
                 touched.insert(id(*n), now);
@@ -60,10 +60,12 @@ fn play(events: &[Event], world: &mut World) -> Touched {
             Event::Swap(list) => {
                 touched.extend((0..12).map(|n| (id(n), now)));
                 let list: HashSet<_> = list.iter().collect();
+                let removed = (0..12).filter(|n| !list.contains(n)).map(id);
+                world.on(Input::Unassign(removed.collect()));
                 let list = list
                     .into_iter()
                     .map(|n| on_host(*n, secs(2), "h.example.org"));
-                world.on(Input::Swap(list.collect()));
+                world.assign(list.collect());
             }
             Event::Request(n, count) => {
                 nonce += 1;
@@ -98,8 +100,7 @@ proptest! {
     fn scheduled_starts_are_at_least_half_an_interval_apart(events in events(), checks in 1..8u32) {
         let mut world = World::new(Limits { checks, per_destination: 2 });
         let steady: Vec<_> = (20..24).map(|n| assignment(n, secs(4))).collect();
-        let events: Vec<_> = events.into_iter().filter(|event| !matches!(event, Event::Swap(_))).collect();
-        world.on(Input::Assign(steady));
+        world.assign(steady);
         play(&events, &mut world);
         for n in 20..24 {
             let starts = world.starts_of(n);
@@ -133,7 +134,7 @@ proptest! {
     #[test]
     fn a_pause_is_followed_by_no_more_starts_than_monitors(more in 0..100_000u64, interval in 1..9u64) {
         let mut world = World::new(Limits::default());
-        world.on(Input::Assign((0..50).map(|n| assignment(n, secs(interval))).collect()));
+        world.assign((0..50).map(|n| assignment(n, secs(interval))).collect());
         world.advance(secs(20));
         // The scheduler detects a pause when a start is over a second late, and a start is due
         // within every interval.

@@ -7,7 +7,7 @@ use crate::schedule::scheduler::START_STEP;
 fn a_new_monitor_is_checked_immediately_and_then_on_schedule() {
     let mut world = World::new(Limits::default());
     let begin = world.now;
-    world.on(Input::Assign(vec![assignment(1, secs(30))]));
+    world.assign(vec![assignment(1, secs(30))]);
     assert_eq!(world.starts_of(1).len(), 1);
     world.advance(secs(90));
     let starts = world.starts_of(1);
@@ -32,7 +32,7 @@ fn a_first_check_does_not_delay_or_replace_the_next_slot() {
             let mut world = World::new(Limits::default());
             world.check_duration = duration;
             let slot = grid(n, secs(30)).after(world.now.wall);
-            world.on(Input::Swap(vec![assignment(n, secs(30))]));
+            world.assign(vec![assignment(n, secs(30))]);
             world.advance(secs(31));
             let second = world.starts_of(n)[1];
             assert_eq!(second.run, Run::Slot(slot), "monitor {n}");
@@ -50,9 +50,9 @@ fn a_new_phase_does_not_postpone_the_next_check() {
     };
     for moved_after in 31..61 {
         let mut world = World::new(Limits::default());
-        world.on(Input::Assign(vec![replica(1)]));
+        world.assign(vec![replica(1)]);
         world.advance(secs(moved_after));
-        world.on(Input::Assign(vec![replica(0)]));
+        world.assign(vec![replica(0)]);
         world.advance(secs(90));
         for pair in world.starts_of(1).windows(2) {
             let gap = pair[1].at.saturating_sub(pair[0].at);
@@ -65,9 +65,7 @@ fn a_new_phase_does_not_postpone_the_next_check() {
 fn many_new_monitors_are_spread_over_at_most_one_interval() {
     let mut world = World::new(Limits::default());
     let begin = world.now.monotonic;
-    world.on(Input::Swap(
-        (0..3000).map(|n| assignment(n, secs(5))).collect(),
-    ));
+    world.assign((0..3000).map(|n| assignment(n, secs(5))).collect());
     assert!(world.starts.len() < 10);
     world.advance(secs(5));
     let first: HashSet<_> = world.starts.iter().map(|start| start.monitor).collect();
@@ -78,9 +76,7 @@ fn many_new_monitors_are_spread_over_at_most_one_interval() {
 #[test]
 fn scheduled_runs_are_coalesced_and_never_early() {
     let mut world = World::new(Limits::default());
-    world.on(Input::Assign(
-        (0..3000).map(|n| assignment(n, secs(5))).collect(),
-    ));
+    world.assign((0..3000).map(|n| assignment(n, secs(5))).collect());
     world.advance(secs(5));
     world.starts.clear();
     world.advance(secs(5));
@@ -101,10 +97,10 @@ fn scheduled_runs_are_coalesced_and_never_early() {
 fn restart_and_failover_do_not_move_the_slots() {
     let mut first = World::new(Limits::default());
     let mut second = World::new(Limits::default());
-    first.on(Input::Assign(vec![assignment(1, secs(10))]));
+    first.assign(vec![assignment(1, secs(10))]);
     first.advance(secs(60));
     second.sleep(millis(23_456));
-    second.on(Input::Assign(vec![assignment(1, secs(10))]));
+    second.assign(vec![assignment(1, secs(10))]);
     second.advance(secs(40));
     let slots = |world: &World| world.planned_slots()[&id(1)].clone();
     let common = slots(&first).intersection(&slots(&second)).count();
@@ -114,14 +110,14 @@ fn restart_and_failover_do_not_move_the_slots() {
 #[test]
 fn an_edit_that_keeps_the_check_hash_and_grid_does_not_affect_the_schedule() {
     let mut world = World::new(Limits::default());
-    world.on(Input::Assign(vec![assignment(1, secs(10))]));
+    world.assign(vec![assignment(1, secs(10))]);
     world.advance(secs(25));
     let before = world.starts.len();
     let wake = world.scheduler.next_wake();
     let mut edited = assignment(1, secs(10));
     edited.spec_hash = 77;
-    world.on(Input::Assign(vec![edited.clone()]));
-    world.on(Input::Swap(vec![edited]));
+    world.assign(vec![edited.clone()]);
+    world.assign(vec![edited]);
     assert_eq!(world.starts.len(), before);
     assert_eq!(world.scheduler.next_wake(), wake);
 }
@@ -130,11 +126,11 @@ fn an_edit_that_keeps_the_check_hash_and_grid_does_not_affect_the_schedule() {
 fn a_new_check_hash_triggers_an_immediate_check() {
     let mut world = World::new(Limits::default());
     world.check_duration = secs(5);
-    world.on(Input::Assign(vec![assignment(1, secs(60))]));
+    world.assign(vec![assignment(1, secs(60))]);
     world.advance(secs(1));
     let mut edited = assignment(1, secs(60));
     edited.meaning = CheckHash(2);
-    world.on(Input::Assign(vec![edited]));
+    world.assign(vec![edited]);
     let starts = world.starts_of(1);
     assert_eq!(
         starts.len(),
@@ -147,9 +143,9 @@ fn a_new_check_hash_triggers_an_immediate_check() {
 #[test]
 fn another_interval_takes_effect_with_the_next_slot() {
     let mut world = World::new(Limits::default());
-    world.on(Input::Assign(vec![assignment(1, secs(3600))]));
+    world.assign(vec![assignment(1, secs(3600))]);
     world.advance(secs(10));
-    world.on(Input::Assign(vec![assignment(1, secs(10))]));
+    world.assign(vec![assignment(1, secs(10))]);
     assert_eq!(world.starts_of(1).len(), 1, "the check hash is unchanged");
     world.advance(secs(20));
     assert_eq!(world.starts_of(1).len(), 3);
@@ -158,16 +154,14 @@ fn another_interval_takes_effect_with_the_next_slot() {
 #[test]
 fn an_unassigned_monitor_stops_and_is_checked_immediately_when_reassigned() {
     let mut world = World::new(Limits::default());
-    world.on(Input::Swap(vec![
-        assignment(1, secs(10)),
-        assignment(2, secs(10)),
-    ]));
+    world.assign(vec![assignment(1, secs(10)), assignment(2, secs(10))]);
     world.advance(secs(1));
-    world.on(Input::Swap(vec![assignment(2, secs(10))]));
+    world.on(Input::Unassign(vec![id(1)]));
+    world.assign(vec![assignment(2, secs(10))]);
     assert_eq!(world.scheduler.monitors(), 1);
     world.advance(secs(60));
     assert_eq!(world.starts_of(1).len(), 1);
-    world.on(Input::Assign(vec![assignment(1, secs(10))]));
+    world.assign(vec![assignment(1, secs(10))]);
     assert_eq!(world.starts_of(1).len(), 2);
     world.on(Input::Unassign(vec![id(1), id(2), id(3)]));
     assert_eq!(world.scheduler.monitors(), 0);
@@ -180,7 +174,7 @@ fn regions_are_spread_evenly_over_the_interval() {
         let mut world = World::new(Limits::default());
         let mut one = assignment(1, secs(30));
         one.place = Place::new(rank, 3, 0, 1).unwrap();
-        world.on(Input::Assign(vec![one]));
+        world.assign(vec![one]);
         world.advance(secs(75));
         let last = world.starts_of(1).last().unwrap().wall.as_millis();
         slots.push(last.rem_euclid(30_000) / 10);

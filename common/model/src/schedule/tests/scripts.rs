@@ -23,7 +23,7 @@ fn hanging_scripts_delay_neither_network_checks_nor_another_script() {
     world.hanging_below = 200;
     let hanging = (0..200).map(|n| script(n, "hangs"));
     let others = [script(200, "disk"), assignment(201, secs(1))];
-    world.on(Input::Assign(hanging.chain(others).collect()));
+    world.assign(hanging.chain(others).collect());
     world.advance(secs(120));
 
     assert!(world.peak > 4 && world.peak <= SCRIPTS_DEFAULT as usize + 1);

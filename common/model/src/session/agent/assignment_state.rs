@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::held::Held;
 use crate::id::{Epoch, MonitorId};
 use crate::identity::AssignmentDigest;
-use crate::schedule::{Assignment, CompactAssignment};
+use crate::schedule::CompactAssignment;
 use crate::session::assignment::{Assigned, Delta, Position, Reject, RejectWhy};
 
 /// The maximum number of monitors per agent. Each further monitor is reported as rejected.
@@ -33,8 +33,9 @@ pub(super) struct Mismatch;
 pub struct Change {
     /// The resulting version. `None` if the assignment has expired.
     pub position: Option<Position>,
-    /// New and changed monitors.
-    pub upserts: Vec<Upsert>,
+    /// New and changed monitors. Expanding all of them together would take several times the
+    /// agent's usual memory.
+    pub upserts: Vec<CompactAssignment>,
     /// Monitors to stop.
     pub removes: Vec<MonitorId>,
     /// The monitors in this change that the session itself rejected.
@@ -49,13 +50,6 @@ impl Change {
     }
 }
 
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Upsert {
-    pub assignment: Assignment,
-    /// Whether the monitor is new or has a new check hash, and so needs an immediate check.
-    pub fresh: bool,
-}
-
 /// The current assignment, and any snapshot that is being received.
 #[derive(Debug)]
 pub(super) struct AssignmentState {
@@ -67,8 +61,6 @@ pub(super) struct AssignmentState {
     rejected: BTreeMap<MonitorId, Reject>,
     staged: Option<Staged>,
     awaits_snapshot: bool,
-    /// If set, it receives the new and changed monitors instead of [`Change::upserts`].
-    pub(super) compact_upserts: Option<Vec<CompactAssignment>>,
 }
 
 #[derive(Debug)]
@@ -89,7 +81,6 @@ impl AssignmentState {
             rejected: BTreeMap::new(),
             staged: None,
             awaits_snapshot: false,
-            compact_upserts: None,
         }
     }
 
@@ -304,22 +295,13 @@ impl AssignmentState {
         if before != Some(&item) {
             self.rejected.remove(&item.monitor());
         }
-        let previous_hash = before
-            .and_then(Held::known)
-            .map(CompactAssignment::check_hash);
         match &item {
             Held::Known(_) if before == Some(&item) => {}
-            Held::Known(assignment) => match &mut self.compact_upserts {
-                Some(upserts) => upserts.push(assignment.clone()),
-                None => change.upserts.push(Upsert {
-                    fresh: previous_hash != Some(assignment.check_hash()),
-                    assignment: assignment.clone().into(),
-                }),
-            },
+            Held::Known(assignment) => change.upserts.push(assignment.clone()),
             Held::Rejected(rejected) => {
                 change.rejects.push(rejected.reject.clone());
                 // Stop the previous check, whose specification is now outdated.
-                if previous_hash.is_some() {
+                if before.and_then(Held::known).is_some() {
                     change.removes.push(item.monitor());
                 }
             }

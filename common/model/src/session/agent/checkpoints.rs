@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use super::{AgentEnd, SavedAssignment};
 use crate::result::CheckResult;
-use crate::schedule::{Assignment, CompactAssignment};
 use crate::session::assignment::Position;
 use crate::time::Time;
 
@@ -23,9 +22,9 @@ const CONTACT_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The new contents of one file.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Checkpoint<M = Assignment> {
+pub enum Checkpoint {
     /// `None` deletes the file.
-    Assignment(Option<SavedAssignment<M>>),
+    Assignment(Option<SavedAssignment>),
     /// An empty list deletes the file.
     Results(Vec<CheckResult>),
 }
@@ -63,15 +62,6 @@ enum Version {
 impl Checkpoints {
     /// The write that is due, if any. Report its outcome with [`Checkpoints::finished`].
     pub fn next(&mut self, agent: &AgentEnd, now: Time) -> Option<Checkpoint> {
-        self.next_as(agent, now)
-    }
-
-    /// Like [`Checkpoints::next`], with the monitors in either form.
-    pub fn next_as<M: From<CompactAssignment>>(
-        &mut self,
-        agent: &AgentEnd,
-        now: Time,
-    ) -> Option<Checkpoint<M>> {
         let (file, version, _) = self.outdated(agent, now).find(|(_, _, at)| *at <= now)?;
         let written = &mut self.files[file as usize];
         written.version = Some(version);
@@ -110,10 +100,7 @@ impl Checkpoints {
 
     /// The final writes before the process exits.
     #[must_use]
-    pub fn at_shutdown<M: From<CompactAssignment>>(
-        agent: &AgentEnd,
-        now: Time,
-    ) -> Vec<Checkpoint<M>> {
+    pub fn at_shutdown(agent: &AgentEnd, now: Time) -> Vec<Checkpoint> {
         let mut writes = vec![Checkpoint::Results(agent.results_to_save())];
         if agent.fallback.is_none() {
             writes.push(Checkpoint::Assignment(agent.saved_assignment(now)));

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::{AgentEnd, Effect};
 use crate::result::CheckResult;
-use crate::schedule::{Assignment, CompactAssignment};
+use crate::schedule::CompactAssignment;
 use crate::session::coordinator::KEPT_FOR;
 use crate::time::Time;
 
@@ -24,16 +24,16 @@ pub struct Saved {
 
 /// An agent's monitors, and how long it may check them without a coordinator.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct SavedAssignment<M = Assignment> {
+pub struct SavedAssignment {
     /// The monitors, including those that the address policy denied.
-    pub monitors: Vec<M>,
+    pub monitors: Vec<CompactAssignment>,
     /// When the agent last had a session.
     pub last_contact: Time,
     /// How long after `last_contact` the assignment expires.
     pub ttl: Duration,
 }
 
-impl<M> SavedAssignment<M> {
+impl SavedAssignment {
     /// Whether the monitors may no longer be checked.
     #[must_use]
     pub fn is_expired(&self, now: Time) -> bool {
@@ -53,12 +53,9 @@ pub(super) enum Contact {
 
 impl AgentEnd {
     /// The assignment to save, unless there is none or the agent has been rejected.
-    pub(super) fn saved_assignment<M: From<CompactAssignment>>(
-        &self,
-        now: Time,
-    ) -> Option<SavedAssignment<M>> {
+    pub(super) fn saved_assignment(&self, now: Time) -> Option<SavedAssignment> {
         self.has_assignment_to_save().then(|| SavedAssignment {
-            monitors: self.assignment.known().cloned().map(M::from).collect(),
+            monitors: self.assignment.known().cloned().collect(),
             last_contact: self.disconnected_since.unwrap_or(now),
             ttl: self.ttl,
         })
@@ -75,19 +72,8 @@ impl AgentEnd {
         self.assignment.position().is_some() && self.contact != Contact::Rejected
     }
 
-    /// Takes the place of [`Saved::assignment`] in the [`super::Input::Restored`] that follows.
-    pub fn restore_assignment(&mut self, saved: SavedAssignment<CompactAssignment>) {
-        self.fallback = Some(saved);
-    }
-
     pub(super) fn restore(&mut self, saved: Saved, now: Time) {
-        if let Some(saved) = saved.assignment {
-            self.restore_assignment(SavedAssignment {
-                monitors: saved.monitors.into_iter().map(Into::into).collect(),
-                last_contact: saved.last_contact,
-                ttl: saved.ttl,
-            });
-        }
+        self.fallback = saved.assignment;
         for result in saved.results {
             if now.since(result.started) <= KEPT_FOR {
                 self.retained.keep(result, false, now);

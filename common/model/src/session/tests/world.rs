@@ -266,7 +266,7 @@ impl World {
             self.applied.remove(monitor);
         }
         for upsert in change.upserts {
-            let item = Assigned::Known(upsert.assignment);
+            let item = Assigned::Known(upsert.into());
             self.applied.insert(item.monitor(), item);
         }
         if let Some(position) = change.position {

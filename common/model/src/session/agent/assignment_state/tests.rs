@@ -1,4 +1,4 @@
-//! The monitor limit, and compact upserts.
+//! The monitor limit, and the upserts of a change.
 
 use super::*;
 use crate::session::testing::{assigned, delta, monitor, position};
@@ -28,8 +28,11 @@ fn rejected(state: &AssignmentState) -> Vec<MonitorId> {
 }
 
 fn started(change: &Change) -> Vec<MonitorId> {
-    let fresh = change.upserts.iter().filter(|it| it.fresh);
-    fresh.map(|it| it.assignment.monitor).collect()
+    change
+        .upserts
+        .iter()
+        .map(CompactAssignment::monitor)
+        .collect()
 }
 
 #[test]
@@ -41,7 +44,7 @@ fn a_removal_starts_a_rejected_monitor_in_its_latest_version() {
     let change = state.delta(delta(11, &[], &[1], &all[1..]));
     let change = change.unwrap().unwrap();
     assert_eq!(started(&change), [monitor(3)]);
-    assert_eq!(change.upserts[0].assignment.spec_hash, 2);
+    assert_eq!(change.upserts[0].spec_hash(), 2);
     assert_eq!(rejected(&state), [monitor(4)]);
 }
 
@@ -90,13 +93,11 @@ fn thousands_of_rejections_are_reported_in_part_and_stay_in_the_digest() {
 }
 
 #[test]
-fn compact_upserts_replace_those_of_the_change_and_omit_unchanged_monitors() {
+fn upserts_omit_unchanged_monitors() {
     let mut state = AssignmentState::new(2);
     load(&mut state, 10, &[assigned(1, 1), assigned(2, 1)]);
-    state.compact_upserts = Some(Vec::new());
     let change = load(&mut state, 11, &[assigned(1, 1), assigned(2, 2)]);
-    assert!(change.upserts.is_empty());
-    let upserts = state.compact_upserts.unwrap().into_iter();
+    let upserts = change.upserts.into_iter();
     let upserts: Vec<_> = upserts.map(|it| Assigned::Known(it.into())).collect();
     assert_eq!(upserts, [assigned(2, 2)]);
 }

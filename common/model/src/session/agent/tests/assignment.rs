@@ -21,10 +21,7 @@ fn a_delta_of_another_revision_or_epoch_is_not_applied() {
     }
     let effects = Fixture::connected().receive(CoordinatorMessage::Delta(matching), at(1));
     let upserts = &change(&effects).unwrap().upserts;
-    assert!(
-        upserts.len() == 1 && upserts[0].fresh,
-        "the check hash changed"
-    );
+    assert_eq!(upserts.len(), 1);
 }
 
 #[test]
@@ -73,7 +70,7 @@ fn a_snapshot_restarts_only_what_changed() {
     let upserts: Vec<_> = change
         .upserts
         .iter()
-        .map(|u| u.assignment.monitor)
+        .map(crate::schedule::CompactAssignment::monitor)
         .collect();
     assert_eq!(
         (upserts, &change.removes[..]),
