@@ -7,9 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::id::MonitorId;
-use crate::identity::{self, Place};
-use crate::monitor::{CheckHash, Kind, MonitorSpec, missing_capability};
-use crate::name::Region;
+use crate::identity::Place;
+use crate::monitor::{CheckHash, Kind, missing_capability};
 
 /// The definition of a check. Shared by an assignment, its running checks and the agents of all
 /// regions.
@@ -48,46 +47,4 @@ pub struct Assignment {
     pub check: Arc<CheckSpec>,
     /// A hash of the project, by which an overloaded agent shares its capacity. Zero for `default`.
     pub project: u32,
-}
-
-impl Assignment {
-    /// The assignment of a monitor to replica `replica` of `replicas` in `region`; `None` when the
-    /// monitor is not assigned to that region, or there is no such replica.
-    #[must_use]
-    pub fn of(
-        monitor: MonitorId,
-        check_hash: CheckHash,
-        spec: &MonitorSpec,
-        region: &Region,
-        replica: u16,
-        replicas: u16,
-    ) -> Option<Self> {
-        let place = place(&spec.regions, region, replica, replicas)?;
-        Some(Self {
-            monitor,
-            meaning: check_hash,
-            spec_hash: identity::spec_hash(check_hash, spec.interval, spec.timeout, place),
-            interval: spec.interval,
-            place,
-            project: 0,
-            check: Arc::new(CheckSpec {
-                kind: spec.kind.clone(),
-                timeout: spec.timeout,
-                public_only: false,
-                invert: spec.invert,
-            }),
-        })
-    }
-}
-
-pub(super) fn place(
-    regions: &[Region],
-    region: &Region,
-    replica: u16,
-    replicas: u16,
-) -> Option<Place> {
-    let rank = regions.binary_search(region).ok()?;
-    let rank = u16::try_from(rank).ok()?;
-    let regions = u16::try_from(regions.len()).ok()?;
-    Place::new(rank, regions, replica, replicas).ok()
 }

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::assignment::{self, Assignment, CheckSpec};
+use super::assignment::{Assignment, CheckSpec};
 use crate::id::MonitorId;
 use crate::identity::{self, Place};
-use crate::monitor::{CheckHash, CompactMonitor, Monitor};
+use crate::monitor::{CheckHash, CompactMonitor};
 use crate::name::Region;
 
 /// An assignment that refers to its monitor instead of holding a copy of the check.
@@ -19,24 +19,8 @@ pub struct Placement {
 }
 
 impl Placement {
-    /// Takes the arguments of [`Assignment::of`], and returns `None` in the same cases.
-    #[must_use]
-    pub fn new(
-        monitor: &Arc<Monitor>,
-        check_hash: CheckHash,
-        region: &Region,
-        replica: (u16, u16),
-        public_only: bool,
-    ) -> Option<Self> {
-        let monitor = CompactMonitor::shared(monitor);
-        let placement = Self::of(&monitor, region, replica, public_only)?;
-        Some(Self {
-            check_hash,
-            ..placement
-        })
-    }
-
-    /// Like [`Self::new`], without a copy of the monitor.
+    /// The placement of a monitor on replica `replica` of `replicas` in `region`. Returns `None` if
+    /// the monitor is not assigned to that region, or there is no such replica.
     #[must_use]
     pub fn of(
         monitor: &Arc<CompactMonitor>,
@@ -45,7 +29,7 @@ impl Placement {
         public_only: bool,
     ) -> Option<Self> {
         Some(Self {
-            place: assignment::place(&monitor.spec.regions, region, replica, replicas)?,
+            place: place(&monitor.spec.regions, region, replica, replicas)?,
             monitor: Arc::clone(monitor),
             check_hash: monitor.spec.meaning(),
             public_only,
@@ -95,4 +79,11 @@ impl Placement {
             }),
         }
     }
+}
+
+fn place(regions: &[Region], region: &Region, replica: u16, replicas: u16) -> Option<Place> {
+    let rank = regions.binary_search(region).ok()?;
+    let rank = u16::try_from(rank).ok()?;
+    let regions = u16::try_from(regions.len()).ok()?;
+    Place::new(rank, regions, replica, replicas).ok()
 }
