@@ -41,15 +41,12 @@ pub use extras::PlanExtras;
 pub use plan::{CompactPlan, Save};
 pub(crate) use plan::{PlanInput, plan};
 
-/// A snapshot that shares its monitors with the directory.
-pub type CompactConfiguration = ConfigurationOf<CompactMonitor>;
-
-/// A snapshot of a project's configuration, with monitors of the type `M`.
-#[derive(Clone, Debug)]
-pub struct ConfigurationOf<M> {
+/// A snapshot of a project's configuration. It shares its monitors with the directory.
+#[derive(Clone, Debug, Default)]
+pub struct CompactConfiguration {
     /// Changes whenever the configuration does.
     pub etag: String,
-    pub monitors: BTreeMap<Name, Arc<M>>,
+    pub monitors: BTreeMap<Name, Arc<CompactMonitor>>,
     /// Heartbeats share one namespace with monitors.
     pub heartbeats: BTreeMap<Name, Arc<Heartbeat>>,
     pub channels: BTreeMap<ChannelId, Channel>,
@@ -71,36 +68,13 @@ pub struct ConfigurationOf<M> {
     pub project: ProjectId,
 }
 
-impl Default for CompactConfiguration {
-    fn default() -> Self {
-        Self {
-            etag: String::new(),
-            monitors: BTreeMap::new(),
-            heartbeats: BTreeMap::new(),
-            channels: BTreeMap::new(),
-            reports: BTreeMap::new(),
-            overrides: BTreeMap::new(),
-            notify_shifts: BTreeSet::new(),
-            routes: BTreeMap::new(),
-            silences: Vec::new(),
-            status_pages: BTreeMap::new(),
-            page_details: BTreeMap::new(),
-            regions: BTreeMap::new(),
-            shared_regions: Vec::new(),
-            project: ProjectId::DEFAULT,
-        }
-    }
-}
-
-impl<M> ConfigurationOf<M> {
+impl CompactConfiguration {
     /// Whether a monitor or heartbeat has this name.
     #[must_use]
     pub fn is_watched(&self, name: &Name) -> bool {
         self.monitors.contains_key(name) || self.heartbeats.contains_key(name)
     }
-}
 
-impl CompactConfiguration {
     /// The names of all monitors and heartbeats.
     #[must_use]
     pub fn watched_names(&self) -> HashMap<MonitorId, Name> {

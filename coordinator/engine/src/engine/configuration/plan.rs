@@ -53,12 +53,9 @@ pub struct Save<T> {
     pub now: T,
 }
 
-/// A plan whose monitors the directory can keep.
-pub type CompactPlan = PlanOf<CompactMonitor>;
-
-/// The changes to apply, with monitors of the type `M`. Unchanged objects are only counted.
-#[derive(Clone, Debug)]
-pub struct PlanOf<M> {
+/// The changes to apply. Unchanged objects are only counted.
+#[derive(Clone, Debug, Default)]
+pub struct CompactPlan {
     /// The etag of the configuration that the plan is based on.
     pub etag: String,
     pub regions: Vec<Save<RegionRecord>>,
@@ -68,9 +65,9 @@ pub struct PlanOf<M> {
     /// The new setting of each channel in which it changes. These are also in `channels`.
     pub notify_shifts: BTreeMap<ChannelId, bool>,
     pub routes: Vec<Save<Route>>,
-    pub monitors: Vec<Save<Arc<M>>>,
+    pub monitors: Vec<Save<Arc<CompactMonitor>>>,
     /// Monitors to remove.
-    pub gone: Vec<Arc<M>>,
+    pub gone: Vec<Arc<CompactMonitor>>,
     pub heartbeats: Vec<Save<Arc<Heartbeat>>>,
     /// Heartbeats to remove.
     pub gone_heartbeats: Vec<Arc<Heartbeat>>,
@@ -91,32 +88,7 @@ pub struct PlanOf<M> {
     pub audit_detail: Option<String>,
 }
 
-impl Default for CompactPlan {
-    fn default() -> Self {
-        Self {
-            etag: String::new(),
-            regions: Vec::new(),
-            channels: Vec::new(),
-            reports: BTreeMap::new(),
-            notify_shifts: BTreeMap::new(),
-            routes: Vec::new(),
-            monitors: Vec::new(),
-            gone: Vec::new(),
-            heartbeats: Vec::new(),
-            gone_heartbeats: Vec::new(),
-            status_pages: Vec::new(),
-            page_details: BTreeMap::new(),
-            silences: Vec::new(),
-            evicted_silences: Vec::new(),
-            notes: Vec::new(),
-            references: Updates::default(),
-            unchanged: 0,
-            audit_detail: None,
-        }
-    }
-}
-
-impl<M> PlanOf<M> {
+impl CompactPlan {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.regions.is_empty()
@@ -129,9 +101,7 @@ impl<M> PlanOf<M> {
             && self.status_pages.is_empty()
             && self.silences.is_empty()
     }
-}
 
-impl CompactPlan {
     /// The monitors and heartbeats that it saves, with their names.
     pub fn saved_names(&self) -> impl Iterator<Item = (MonitorId, Name)> {
         let monitors = self.monitors.iter().map(|save| &save.now);
