@@ -10,7 +10,7 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::num::NonZeroU8;
 use std::ops::Deref;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use url::Url;
@@ -43,12 +43,7 @@ pub struct CompactMonitor {
     pub updated_at: Time,
     pub version: u64,
     pub project: ProjectId,
-    cached: Cached,
 }
-
-/// The full form of a monitor, once it was requested. Clones and comparisons ignore it.
-#[derive(Debug, Default)]
-struct Cached(OnceLock<Arc<Monitor>>);
 
 /// A [`MonitorSpec`]. The remaining fields are in the [`SharedSettings`] that it dereferences to.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -127,7 +122,6 @@ impl From<&Monitor> for CompactMonitor {
             updated_at: monitor.updated_at,
             version: monitor.version,
             project: monitor.project,
-            cached: Cached::default(),
         }
     }
 }
@@ -152,27 +146,7 @@ impl CompactMonitor {
             project: self.project,
         }
     }
-
-    /// The full monitor, which then stays in memory. Only for functions that return a reference.
-    #[must_use]
-    pub fn cached(&self) -> &Arc<Monitor> {
-        self.cached.0.get_or_init(|| Arc::new(self.expand()))
-    }
 }
-
-impl Clone for Cached {
-    fn clone(&self) -> Self {
-        Self::default()
-    }
-}
-
-impl PartialEq for Cached {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for Cached {}
 
 impl CompactSpec {
     /// Builds the full specification.

@@ -6,8 +6,8 @@ use tokio::sync::mpsc;
 use vigilmon_common::decide::Status;
 use vigilmon_common::id::{AgentId, BootId, MonitorId, SessionId, TokenId};
 use vigilmon_common::incident::Scope;
-use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
+use vigilmon_common::monitor::{CheckHash, CompactMonitor};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Phases, Run};
@@ -291,19 +291,19 @@ async fn a_high_failure_threshold_still_gets_immediate_confirmation_checks() {
 }
 
 #[tokio::test]
-#[expect(clippy::disallowed_methods, reason = "the test covers these methods")]
-async fn the_released_lookups_return_the_current_monitor() {
+async fn the_lookups_return_the_current_monitor() {
     let world = World::start(MonitorDraft::default()).await;
     let engine = &world.fixture.engine;
-    let before = engine.directory().read().monitor("api").cloned().unwrap();
+    let before = engine.monitor("api").unwrap();
     let paused = engine.pause_monitor(by(), "api", true).await.unwrap();
+    let paused = CompactMonitor::shared(&paused);
     assert!(!before.paused && paused.paused);
     {
         let directory = engine.directory().read();
-        assert_eq!(directory.monitor("api"), Some(&paused));
-        assert_eq!(directory.monitor_by_id(paused.id), Some(&paused));
-        assert_eq!(directory.monitor_named(&paused.spec.name), Some(&paused));
-        assert!(directory.monitors().eq([&paused]));
+        assert_eq!(directory.compact_monitor("api"), Some(&paused));
+        assert_eq!(directory.compact_by_id(paused.id), Some(&paused));
+        assert_eq!(directory.compact_named(&paused.spec.name), Some(&paused));
+        assert!(directory.compact_monitors().eq([&paused]));
     }
     world.fixture.stop().await;
 }

@@ -42,7 +42,6 @@ fn a_compact_monitor_has_the_properties_of_the_original() {
         (full.paused, full.version, full.spec.invert) = (true, 7, true);
         let compact = CompactMonitor::from(&full);
         assert_eq!(compact.expand(), full);
-        assert_eq!(**compact.cached(), full);
         let (ours, theirs) = (&compact.spec, &full.spec);
         assert_eq!(ours.meaning(), theirs.meaning());
         assert_eq!(ours.kind.as_str(), theirs.kind.as_str());
