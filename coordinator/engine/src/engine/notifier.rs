@@ -60,7 +60,7 @@ impl Channels for Handle {
         project.directory.read().channels().get(&id).cloned()
     }
 
-    fn down_in_project_of(&self, channel: &Channel) -> Option<usize> {
+    fn down_now(&self, channel: &Channel) -> Option<usize> {
         let open = self.in_project_of(channel.project).incidents(true);
         Some(
             open.iter()

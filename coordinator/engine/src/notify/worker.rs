@@ -47,14 +47,9 @@ const WAITING_MAX: usize = 1000;
 pub trait Channels: Send + Sync {
     fn channel(&self, id: ChannelId) -> Option<Channel>;
 
-    /// The number of monitors and heartbeats that are down, if known.
-    fn down_now(&self) -> Option<usize> {
+    /// The number of monitors and heartbeats that are down in the channel's project, if known.
+    fn down_now(&self, _channel: &Channel) -> Option<usize> {
         None
-    }
-
-    /// Like [`Self::down_now`], but only in the channel's project.
-    fn down_in_project_of(&self, _channel: &Channel) -> Option<usize> {
-        self.down_now()
     }
 
     /// The restrictions on a channel, if its project is untrusted.
@@ -540,7 +535,7 @@ async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
                 untrusted: shared.channels.untrusted(&channel),
                 copy_of: fallback_origins(&*shared.channels, entries),
                 down_now: (is_digest && !shared.channels.is_report_only(&channel))
-                    .then(|| shared.channels.down_in_project_of(&channel))
+                    .then(|| shared.channels.down_now(&channel))
                     .flatten(),
             };
             let (channels, senders) = (&*shared.channels, shared.senders.load_full());
