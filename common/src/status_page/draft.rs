@@ -58,6 +58,8 @@ pub struct StatusPageDraft {
     pub website: Option<String>,
     /// Markdown below the page. `None` keeps the stored one, and an empty string removes it.
     pub footer: Option<String>,
+    /// Whether the page shows response times. `None` keeps the stored value.
+    pub response_times: Option<bool>,
 }
 
 /// The parts of an entry, `[GROUP/]NAME[=PUBLIC NAME]`.
@@ -157,14 +159,10 @@ impl StatusPageDraft {
         })
     }
 
-    /// `stored` with the draft's website and footer, or `None` if nothing changes. Valid only if
-    /// [`Self::check`] passed.
+    /// `stored` with the draft's website, footer and `response_times`, or `None` if nothing changes.
+    /// Valid only if [`Self::check`] passed.
     #[must_use]
-    pub fn changed_details(
-        &self,
-        stored: &PageDetails,
-        response_times: Option<bool>,
-    ) -> Option<PageDetails> {
+    pub fn changed_details(&self, stored: &PageDetails) -> Option<PageDetails> {
         let mut details = stored.clone();
         if let Some(website) = &self.website {
             website.trim().clone_into(&mut details.website);
@@ -172,7 +170,7 @@ impl StatusPageDraft {
         if let Some(footer) = &self.footer {
             details.footer = public_text(footer, FOOTER_MAX).unwrap_or_default();
         }
-        details.response_times = response_times.unwrap_or(stored.response_times);
+        details.response_times = self.response_times.unwrap_or(stored.response_times);
         (details != *stored).then_some(details)
     }
 

@@ -91,6 +91,7 @@ pub fn draft_from_wire(wire: v1::StatusPage, problems: &mut Problems) -> StatusP
         password: None,
         website: wire.website,
         footer: wire.footer,
+        response_times: wire.response_times,
     }
 }
 

@@ -409,7 +409,6 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
         }
         let stored = ctx.status_page(page.name.trim()).ok();
         let stored = stored.as_ref().map(|stored| &stored.page);
-        extras.response_times.push(page.response_times);
         pages.push(match passwords.remove(&page.name) {
             Some(hash) => SubmittedPage::with_hash(page, hash),
             None => SubmittedPage::hash(ctx, page, stored).await?,

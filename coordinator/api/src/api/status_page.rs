@@ -51,8 +51,8 @@ pub(crate) async fn get(ctx: &Viewer, request: v1::GetStatusPageRequest) -> Resu
 }
 
 pub async fn create(ctx: &Editor, request: v1::CreateStatusPageRequest) -> Result<v1::StatusPage> {
-    let (draft, response_times) = new_draft(ctx, request).await?;
-    let created = ctx.save_status_page(draft, response_times, None).await?;
+    let draft = new_draft(ctx, request).await?;
+    let created = ctx.save_status_page(draft, None).await?;
     Ok(to_wire(ctx, &created))
 }
 
@@ -70,8 +70,8 @@ pub async fn update(ctx: &Editor, request: v1::UpdateStatusPageRequest) -> Resul
         // The fields outside the mask must still have the values that were read.
         let version = expected_version.unwrap_or(stored.page.version);
         let replaces = Some((stored.page.id, Some(version)));
-        let (draft, response_times) = edited_draft(ctx, &stored.page, &request).await?;
-        let saved = ctx.save_status_page(draft, response_times, replaces);
+        let draft = edited_draft(ctx, &stored.page, &request).await?;
+        let saved = ctx.save_status_page(draft, replaces);
         attempts_left -= 1;
         match saved.await {
             Err(ApiError::Conflict { .. }) if expected_version.is_none() && attempts_left > 0 => {}
@@ -288,10 +288,7 @@ pub fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
     }
 }
 
-async fn new_draft(
-    ctx: &Editor,
-    request: v1::CreateStatusPageRequest,
-) -> Result<(StatusPageDraft, Option<bool>)> {
+async fn new_draft(ctx: &Editor, request: v1::CreateStatusPageRequest) -> Result<StatusPageDraft> {
     let wire = error::required(request.status_page, "status_page")?;
     draft(ctx, wire, None).await
 }
@@ -300,21 +297,20 @@ async fn edited_draft(
     ctx: &Editor,
     stored: &StatusPage,
     request: &v1::UpdateStatusPageRequest,
-) -> Result<(StatusPageDraft, Option<bool>)> {
+) -> Result<StatusPageDraft> {
     let input = error::required(request.status_page.as_ref(), "status_page")?;
     let mask = request.update_mask.clone().unwrap_or_default().paths;
     let wire = updated(&to_wire(ctx, stored), input, &mask)?;
     draft(ctx, wire, Some(stored)).await
 }
 
-/// Converts and validates a status page. Returns the draft and the `response_times` setting.
+/// Converts and validates a status page.
 async fn draft(
     ctx: &Editor,
     wire: v1::StatusPage,
     stored: Option<&StatusPage>,
-) -> Result<(StatusPageDraft, Option<bool>)> {
+) -> Result<StatusPageDraft> {
     let mut problems = Problems::none();
-    let response_times = wire.response_times;
     let submitted = SubmittedPage::hash(ctx, wire, stored).await?;
     let draft = submitted.into_draft(ctx, stored, &mut problems);
     let directory = ctx.directory();
@@ -327,5 +323,5 @@ async fn draft(
         trust::authorize_host(ctx, stored, page)?;
     }
     error::combine_problems(problems, page)?;
-    Ok((draft, response_times))
+    Ok(draft)
 }

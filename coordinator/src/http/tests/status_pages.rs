@@ -34,10 +34,7 @@ async fn page(fixture: &Fixture, monitors: &[String], title: &str) -> StatusPage
         ..StatusPageDraft::default()
     };
     let actor = Actor::coordinator();
-    let saved = fixture
-        .engine
-        .save_status_page(actor, draft, None, None)
-        .await;
+    let saved = fixture.engine.save_status_page(actor, draft, None).await;
     saved.expect("the draft is valid")
 }
 
@@ -405,7 +402,7 @@ async fn replace_entry(fixture: &Fixture, name: &str, password: Option<PasswordH
     };
     let (engine, by) = (&fixture.engine, Actor::coordinator());
     let id = engine.status_page("acme").unwrap().page.id;
-    let saved = engine.save_status_page(by, draft, None, Some((id, None)));
+    let saved = engine.save_status_page(by, draft, Some((id, None)));
     saved.await.unwrap();
 }
 
@@ -635,7 +632,7 @@ async fn the_start_and_end_of_an_outage_are_separate_feed_entries_with_stable_id
         let existing = Some((saved.id, None));
         let renamed = fixture
             .engine
-            .save_status_page(Actor::coordinator(), draft, None, existing);
+            .save_status_page(Actor::coordinator(), draft, existing);
         renamed.await.unwrap();
         let entries = feed_entries(&fixture, "renamed", 2).await;
         assert_ne!(entries[0][1], entries[1][1]);

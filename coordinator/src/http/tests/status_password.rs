@@ -65,7 +65,7 @@ async fn save(fixture: &Fixture, draft: StatusPageDraft) -> StatusPage {
     let existing = stored.map(|stored| (stored.page.id, None));
     let saved = fixture
         .engine
-        .save_status_page(Actor::coordinator(), draft, None, existing);
+        .save_status_page(Actor::coordinator(), draft, existing);
     saved.await.unwrap()
 }
 

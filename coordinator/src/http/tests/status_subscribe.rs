@@ -29,7 +29,7 @@ async fn save(
     let (actor, existing) = (Actor::coordinator(), existing.map(|page| (page.id, None)));
     let saved = fixture
         .engine
-        .save_status_page(actor, draft, None, existing)
+        .save_status_page(actor, draft, existing)
         .await;
     saved.unwrap()
 }

@@ -135,9 +135,7 @@ impl Editor {
         update_silence(reference: String, edit: SilenceEdit) -> Silence;
         remove_silence(reference: String) -> Silence;
 
-        save_status_page(
-            draft: StatusPageDraft, response_times: Option<bool>, replaces: Option<(StatusPageId, Option<u64>)>
-        ) -> StatusPage;
+        save_status_page(draft: StatusPageDraft, replaces: Option<(StatusPageId, Option<u64>)>) -> StatusPage;
         remove_status_page(reference: &str, etag: Option<u64>) -> ();
         publish_post(reference: &str, status: PostStatus, draft: PostDraft) -> Post;
         update_post(reference: &str, number: u64, title: Option<String>, text: Option<String>) -> Post;

@@ -137,11 +137,11 @@ async fn status_page(demo: &Demo, entries: &[Entry]) -> Result<StatusPage, Comma
             slug: name.to_owned(),
             title: "Demo Shop".to_owned(),
             monitors: entries.iter().map(entry).collect(),
+            response_times: Some(true),
             ..StatusPageDraft::default()
         };
-        let response_times = Some(true);
         demo.engine
-            .save_status_page(Actor::coordinator(), draft, response_times, None)
+            .save_status_page(Actor::coordinator(), draft, None)
     };
     let [preferred, fallback] = STATUS_PAGE_NAMES;
     match create(preferred).await {

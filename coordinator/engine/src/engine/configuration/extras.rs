@@ -12,8 +12,6 @@ use super::Save;
 /// Pass the same value to planning and to applying.
 #[derive(Clone, Debug, Default)]
 pub struct PlanExtras {
-    /// The setting of each desired status page, by index. A page without one keeps the stored value.
-    pub response_times: Vec<Option<bool>>,
     /// The monitors and heartbeats to remove, in addition to the pruned ones.
     pub removals: BTreeSet<MonitorId>,
     /// The cause that the removal records keep.

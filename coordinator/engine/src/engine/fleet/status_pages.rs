@@ -24,7 +24,6 @@ impl ProjectFleet<'_> {
         &mut self,
         by: &Actor,
         draft: StatusPageDraft,
-        response_times: Option<bool>,
         replaces: Option<(StatusPageId, Option<u64>)>,
     ) -> Result<StatusPage, Failure> {
         let now = self.context.clock.now();
@@ -76,7 +75,7 @@ impl ProjectFleet<'_> {
         ];
         let stored = self.page_details(page.id);
         let mut details = draft
-            .changed_details(&stored, response_times)
+            .changed_details(&stored)
             .unwrap_or_else(|| stored.clone());
         if let Some(former) = self.directory.read().status_pages().get(&page.id) {
             details.regroup(&former.page, &page);

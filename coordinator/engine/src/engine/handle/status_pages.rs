@@ -107,14 +107,12 @@ impl Handle {
 
 fleet_commands! {
     /// Creates a status page, or replaces the one whose ID and optional etag are in `replaces`.
-    /// `response_times` sets whether the page shows response times.
     ///
     /// # Errors
     /// The draft is invalid, its slug or custom domain is taken, or the etag is stale.
     pub fn save_status_page(
-        by: Actor, draft: StatusPageDraft, response_times: Option<bool>,
-        replaces: Option<(StatusPageId, Option<u64>)>
-    ) -> StatusPage = save_status_page(&by, draft, response_times, replaces);
+        by: Actor, draft: StatusPageDraft, replaces: Option<(StatusPageId, Option<u64>)>
+    ) -> StatusPage = save_status_page(&by, draft, replaces);
 
     /// Removes a status page with its posts.
     ///

@@ -20,10 +20,11 @@ async fn save(world: &World, slug: &str, entries: &str, is_shown: bool) -> Statu
         slug: slug.to_owned(),
         title: "Acme".to_owned(),
         monitors: entries.split(',').map(str::to_owned).collect(),
+        response_times: Some(is_shown),
         ..StatusPageDraft::default()
     };
     let replaces = engine.status_page(slug).ok().map(|it| (it.page.id, None));
-    let saved = engine.save_status_page(by(), draft, Some(is_shown), replaces);
+    let saved = engine.save_status_page(by(), draft, replaces);
     saved.await.unwrap()
 }
 

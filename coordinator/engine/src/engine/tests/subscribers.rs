@@ -44,9 +44,7 @@ async fn add_page(engine: &Handle) -> StatusPageId {
     };
     let created = engine.create_heartbeat(by(), job, token_of("job")).await;
     created.unwrap();
-    let page = engine
-        .save_status_page(by(), page_draft(), None, None)
-        .await;
+    let page = engine.save_status_page(by(), page_draft(), None).await;
     let page = page.unwrap().id;
     for name in ["first", "second"] {
         engine.subscribe(page, email(name)).await.unwrap();

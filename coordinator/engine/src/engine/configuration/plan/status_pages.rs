@@ -65,14 +65,7 @@ impl Planner<'_> {
             let former = self.input.current.status_pages.get(&page.id).cloned();
             let stored = self.input.current.page_details.get(&page.id);
             let stored = stored.cloned().unwrap_or_default();
-            let response_times = self
-                .input
-                .extras
-                .response_times
-                .get(index)
-                .copied()
-                .flatten();
-            if let Some(now) = desired[index].changed_details(&stored, response_times) {
+            if let Some(now) = desired[index].changed_details(&stored) {
                 let save = Save {
                     former: former.is_some().then_some(stored),
                     now,

@@ -70,10 +70,10 @@ impl Trial {
             ..page_draft()
         };
         self.log.push(draft.monitors.join(","));
-        let saved =
-            self.fixture
-                .engine
-                .save_status_page(by(), draft, None, Some((self.page, None)));
+        let saved = self
+            .fixture
+            .engine
+            .save_status_page(by(), draft, Some((self.page, None)));
         // A page needs an entry, and a component an exclusive member.
         if saved.await.is_err() {
             self.log.pop();
