@@ -433,7 +433,6 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
             extras,
             not_restored: NotRestored::default(),
         };
-        let private = converter.private_regions(&wire.others.regions);
         let (desired, outlines) = converter.convert(wire.others, &wire.monitors, pages, prune)?;
         let Converter {
             mut problems,
@@ -468,9 +467,6 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
         drop((desired, monitors));
         let mut unrouted = None;
         if let Ok(plan) = &mut plan {
-            for save in &mut plan.regions {
-                save.now.private |= private.contains(&save.now.region);
-            }
             let after = current.with(plan);
             plan.notes.extend(notes);
             plan.notes
@@ -521,7 +517,9 @@ impl Converter<'_> {
         pages: Vec<SubmittedPage>,
         prune: Option<v1::Prune>,
     ) -> Result<(DesiredConfiguration, Vec<MonitorOutline>)> {
-        let regions = wire.regions.into_iter().map(|region| WantedRegion {
+        let regions = wire.regions.into_iter().enumerate();
+        let regions = regions.map(|(index, region)| WantedRegion {
+            private: self.marks_private(index, &region),
             name: region.id,
             display_name: region.display_name,
         });
@@ -663,30 +661,26 @@ impl Converter<'_> {
         Ok((desired, outlines))
     }
 
-    /// The regions to mark as private. Only `true` is a request, because earlier exports have
+    /// Whether to mark a region as private. Only `true` is a request, because earlier exports have
     /// `false` for every region. Regions outside `default` are private without the mark.
-    fn private_regions(&mut self, regions: &[v1::Region]) -> BTreeSet<Region> {
+    fn marks_private(&mut self, index: usize, wire: &v1::Region) -> bool {
+        // The planner reports an invalid ID.
+        let (true, Ok(region)) = (wire.private, Region::parse(&wire.id)) else {
+            return false;
+        };
         let is_default = self.current.project.is_default();
-        let mut private = BTreeSet::new();
-        for (index, wire) in regions.iter().enumerate().filter(|(_, it)| it.private) {
-            // The planner reports an invalid ID.
-            let Ok(region) = Region::parse(&wire.id) else {
-                continue;
-            };
-            let stored = self.current.regions.get(&region);
-            if self.current.shared_regions.contains(&region)
-                || (is_default && stored.is_some_and(|it| !it.private))
-            {
-                self.problems.add(
-                    format!("regions[{index}].private"),
-                    "a configuration cannot make a shared region private",
-                    "first make it private with `vigilmon region set --private`",
-                );
-            } else if is_default {
-                private.insert(region);
-            }
+        let stored = self.current.regions.get(&region);
+        if self.current.shared_regions.contains(&region)
+            || (is_default && stored.is_some_and(|it| !it.private))
+        {
+            self.problems.add(
+                format!("regions[{index}].private"),
+                "a configuration cannot make a shared region private",
+                "first make it private with `vigilmon region set --private`",
+            );
+            return false;
         }
-        private
+        is_default
     }
 
     fn report(

@@ -313,6 +313,8 @@ pub struct WantedRegion {
     pub name: String,
     /// If empty, the display name is derived from the ID.
     pub display_name: String,
+    /// Marks the region as private if the plan creates or changes it. `false` keeps the stored value.
+    pub private: bool,
 }
 
 /// The desired state of a channel.

@@ -255,7 +255,7 @@ impl<'a> Planner<'a> {
                 continue;
             }
             let former = existing.get(&region).cloned();
-            let record = RegionRecord {
+            let mut record = RegionRecord {
                 region,
                 display_name: Some(composed(&one.display_name).into_owned())
                     .filter(|name| !name.is_empty()),
@@ -266,6 +266,7 @@ impl<'a> Planner<'a> {
             if former.as_ref() == Some(&record) {
                 self.out.unchanged += 1;
             } else {
+                record.private |= one.private;
                 self.out.regions.push(Save {
                     former,
                     now: record,

@@ -49,7 +49,7 @@ fn route(name: &str, to: &str) -> RouteDraft {
 fn region(name: &str) -> WantedRegion {
     WantedRegion {
         name: name.to_owned(),
-        display_name: String::new(),
+        ..WantedRegion::default()
     }
 }
 
