@@ -134,11 +134,8 @@ pub trait StateStore: Send + Sync {
     /// The store failed, or holds a record that this version cannot read.
     async fn pending(&self, limit: usize) -> Result<Vec<PendingRecord>, StoreError>;
 
-    /// The encryption of monitors, for their copies in other records. A store that wraps another must
-    /// forward this method.
-    fn encryption(&self) -> Arc<dyn Seal> {
-        Arc::new(Plain)
-    }
+    /// The encryption of monitors, for their copies in other records.
+    fn encryption(&self) -> Arc<dyn Seal>;
 
     /// Bytes on disk.
     async fn size(&self) -> Result<u64, StoreError>;
