@@ -334,17 +334,8 @@ impl HistoryStore {
             .await
     }
 
-    /// [`Self::audit_in`] the `default` project.
-    pub async fn audit(
-        &self,
-        before: (Time, PendingId),
-        limit: usize,
-    ) -> Result<Vec<AuditEntry>, StoreError> {
-        self.audit_in(ProjectId::DEFAULT, before, limit).await
-    }
-
     /// A project's audit entries before a position, newest first.
-    pub async fn audit_in(
+    pub async fn audit(
         &self,
         project: ProjectId,
         before: (Time, PendingId),
@@ -386,13 +377,8 @@ impl HistoryStore {
             .await
     }
 
-    /// [`Self::events_dropped_in`] the `default` project.
-    pub async fn events_dropped(&self) -> Result<PendingId, StoreError> {
-        self.events_dropped_in(ProjectId::DEFAULT).await
-    }
-
     /// The cursor of a project's newest expired event.
-    pub async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {
+    pub async fn events_dropped(&self, project: ProjectId) -> Result<PendingId, StoreError> {
         self.query(move |tables| events::dropped(tables, project))
             .await
     }

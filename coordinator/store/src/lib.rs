@@ -196,18 +196,9 @@ impl Stores {
         }
     }
 
-    /// [`Self::audit_in`] the `default` project.
-    pub async fn audit(
-        &self,
-        before: (Time, PendingId),
-        limit: usize,
-    ) -> Result<Vec<AuditEntry>, StoreError> {
-        self.audit_in(ProjectId::DEFAULT, before, limit).await
-    }
-
     /// A project's audit entries before a position, newest first, including those that have not yet
     /// moved to the history.
-    pub async fn audit_in(
+    pub async fn audit(
         &self,
         project: ProjectId,
         before: (Time, PendingId),
@@ -222,7 +213,7 @@ impl Stores {
         let unsettled = pending.into_iter().filter_map(entry);
         let mut all: Vec<_> = unsettled.collect();
         // Fetch one extra: the key of an entry without a commit sorts slightly before its position.
-        all.extend(self.history.audit_in(project, before, limit + 1).await?);
+        all.extend(self.history.audit(project, before, limit + 1).await?);
         all.retain(|e| (e.at, e.place) < before);
         all.sort_by_key(|e| std::cmp::Reverse((e.at, e.place)));
         all.dedup_by_key(|e| (e.at, e.place));

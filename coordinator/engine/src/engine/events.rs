@@ -262,7 +262,7 @@ impl Watcher {
     }
 
     async fn check_retained(&self) -> Result<(), WatchError> {
-        let oldest = self.stores.history.events_dropped_in(self.project).await?;
+        let oldest = self.stores.history.events_dropped(self.project).await?;
         if self.cursor < oldest {
             return Err(WatchError::TooOld { oldest });
         }

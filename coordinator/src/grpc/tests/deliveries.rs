@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tonic::Code;
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{Actor, NewApiToken};
 use vigilmon_proto::v1;
@@ -153,7 +154,7 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
     let audit = fixture
         .engine
         .stores()
-        .audit((Time::FAR_FUTURE, PendingId::START), 9)
+        .audit(ProjectId::DEFAULT, (Time::FAR_FUTURE, PendingId::START), 9)
         .await
         .unwrap();
     let resent = audit

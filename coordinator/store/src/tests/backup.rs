@@ -101,7 +101,7 @@ async fn a_backup_of_either_backend_is_restored_with_a_new_epoch() {
         assert_eq!(opened.state, expected);
         let audit = opened
             .stores
-            .audit((Time::FAR_FUTURE, PendingId::START), 9)
+            .audit(ProjectId::DEFAULT, (Time::FAR_FUTURE, PendingId::START), 9)
             .await
             .unwrap();
         assert!(audit.is_empty(), "a backup excludes the history");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use vigilmon_common::id::Epoch;
+use vigilmon_common::id::{Epoch, ProjectId};
 use vigilmon_common::identity;
 use vigilmon_common::time::Time;
 
@@ -64,7 +64,11 @@ async fn start(data: &DataDir) -> (Opened, String) {
 /// The commit numbers of the audit entries, newest first.
 async fn audit(stores: &Stores) -> Vec<u64> {
     let all = stores
-        .audit((Time::FAR_FUTURE, PendingId::START), 1000)
+        .audit(
+            ProjectId::DEFAULT,
+            (Time::FAR_FUTURE, PendingId::START),
+            1000,
+        )
         .await;
     all.unwrap().iter().map(|it| it.place.commit.0).collect()
 }

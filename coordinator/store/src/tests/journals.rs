@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use fjall::AbstractTree;
 use tempfile::TempDir;
-use vigilmon_common::id::Epoch;
+use vigilmon_common::id::{Epoch, ProjectId};
 use vigilmon_common::response_times::HOUR;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked};
@@ -54,7 +54,11 @@ async fn counts(stores: &Stores) -> [u32; 4] {
         history.replay(HistoryNo(0), 100).await.unwrap().len(),
         history.replay_pings(0, 100).await.unwrap().len(),
         history.marks(Time::EPOCH).await.unwrap().len(),
-        history.audit(end, 100).await.unwrap().len(),
+        history
+            .audit(ProjectId::DEFAULT, end, 100)
+            .await
+            .unwrap()
+            .len(),
     ]
     .map(|count| count.try_into().unwrap())
 }

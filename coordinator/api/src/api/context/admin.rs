@@ -45,7 +45,7 @@ impl Admin {
         let (engine, project) = (self.engine(), self.project_settings().id);
         // Otherwise, each page would decode all pending records of a large commit.
         engine.stores().settle().await?;
-        Ok(engine.stores().audit_in(project, before, limit).await?)
+        Ok(engine.stores().audit(project, before, limit).await?)
     }
 
     /// Creates a sign-in link to the selected project that is tied to the caller's token, and returns

@@ -31,6 +31,6 @@ impl Viewer {
         // Otherwise, each read would decode all pending records of a large commit.
         stores.settle().await?;
         let before = (at.moved(1), PendingId::START);
-        Ok(stores.audit_in(project, before, limit).await?)
+        Ok(stores.audit(project, before, limit).await?)
     }
 }

@@ -224,9 +224,7 @@ impl Viewer {
     /// The cursor in front of the oldest retained event.
     pub(in crate::api) async fn oldest_cursor(&self) -> Result<PendingId> {
         let history = &self.engine().stores().history;
-        Ok(history
-            .events_dropped_in(self.project_settings().id)
-            .await?)
+        Ok(history.events_dropped(self.project_settings().id).await?)
     }
 
     pub(in crate::api) async fn coordinators(&self) -> Result<Vec<Listed>> {

@@ -330,7 +330,11 @@ async fn a_plan_of_several_parts_is_one_commit_with_its_audit_entries_in_order()
     assert!(plan_on(&engine.compact_configuration()).is_empty());
 
     let end = (fixture.now() + Duration::from_secs(1), PendingId::START);
-    let mut entries = fixture.stores.audit(end, 1000).await.unwrap();
+    let mut entries = fixture
+        .stores
+        .audit(ProjectId::DEFAULT, end, 1000)
+        .await
+        .unwrap();
     entries.retain(|entry| entry.action == "monitor.create");
     assert!(entries.iter().rev().map(|entry| &entry.name).eq(&names));
     let commit = entries[0].place.commit;

@@ -1,6 +1,7 @@
 use std::sync::Arc;
 
 use vigilmon_common::heartbeat::Heartbeat;
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::time::Time;
 use vigilmon_store::PendingId;
 
@@ -183,7 +184,7 @@ async fn heartbeats_are_pruned_by_label_and_each_change_is_audited() {
     let audit = fixture
         .engine
         .stores()
-        .audit((Time::FAR_FUTURE, PendingId::START), 99)
+        .audit(ProjectId::DEFAULT, (Time::FAR_FUTURE, PendingId::START), 99)
         .await;
     let entries = audit.unwrap();
     let of_nightly = entries.iter().rev().filter(|entry| entry.name == "nightly");

@@ -388,7 +388,11 @@ async fn days_are_dropped_whole(fixture: &mut Fixture) {
 
 /// The names in the audit entries before a position.
 async fn audit(fixture: &Fixture, before: (Time, PendingId), limit: usize) -> Vec<String> {
-    let found = fixture.stores.audit(before, limit).await.unwrap();
+    let found = fixture
+        .stores
+        .audit(ProjectId::DEFAULT, before, limit)
+        .await
+        .unwrap();
     found.into_iter().map(|entry| entry.name).collect()
 }
 
@@ -470,7 +474,7 @@ async fn records_reach_the_history_once(fixture: &mut Fixture) {
     fixture.reopen().await;
     assert_eq!(audit(fixture, newest, 1000).await, all);
     let history = &fixture.stores.history;
-    let tenth = &history.audit(newest, 10).await.unwrap()[9];
+    let tenth = &history.audit(ProjectId::DEFAULT, newest, 10).await.unwrap()[9];
     let behind = audit(fixture, (tenth.at, tenth.place), 5).await;
     assert_eq!(behind, all[10..15]);
     let of_one = history
@@ -585,7 +589,7 @@ async fn each_project_reads_only_its_own_records(fixture: &mut Fixture) {
     let (history, end) = (&fixture.stores.history, Time::FAR_FUTURE);
     for n in 3..6 {
         let own = project(n);
-        let entries = history.audit_in(own, (end, PendingId::START), 9).await;
+        let entries = history.audit(own, (end, PendingId::START), 9).await;
         assert_eq!(entries.unwrap(), [n + 6, n + 3, n].map(entry));
         let all = IncidentQuery::all(own);
         let incidents = history.incidents(all).await;
@@ -596,10 +600,7 @@ async fn each_project_reads_only_its_own_records(fixture: &mut Fixture) {
         };
         assert_eq!(of_monitor(n).await.unwrap(), [incident(n)]);
         assert!(of_monitor(n + 1).await.unwrap().is_empty());
-        assert_eq!(
-            history.events_dropped_in(own).await.unwrap(),
-            event(n).cursor
-        );
+        assert_eq!(history.events_dropped(own).await.unwrap(), event(n).cursor);
     }
     history
         .forget_other_projects(vec![project(4)])
@@ -607,7 +608,7 @@ async fn each_project_reads_only_its_own_records(fixture: &mut Fixture) {
         .unwrap();
     for n in 3..6 {
         let is_kept = n == 4 || project(n).is_default();
-        let dropped = history.events_dropped_in(project(n)).await.unwrap();
+        let dropped = history.events_dropped(project(n)).await.unwrap();
         assert_eq!(dropped != PendingId::START, is_kept, "{n}");
     }
 }

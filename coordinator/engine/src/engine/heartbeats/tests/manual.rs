@@ -1,6 +1,7 @@
 //! User commands on heartbeats and manual actions on their incidents.
 
 use vigilmon_common::heartbeat::HeartbeatDraft;
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::Subject;
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
 use vigilmon_common::name::Region;
@@ -136,6 +137,7 @@ async fn pausing_resolves_the_incident_and_resuming_restarts_the_deadline() {
     let audit = fixture
         .stores
         .audit(
+            ProjectId::DEFAULT,
             (vigilmon_common::time::Time::FAR_FUTURE, PendingId::START),
             10,
         )
