@@ -50,10 +50,8 @@ pub enum Change {
     /// Saves a monitor's decision state, with only the ID of its open incident. The incident needs
     /// a [`Change::PutIncident`] in the same or an earlier commit.
     PutDurable(MonitorId, Box<Durable>),
-    PutIntermittentWarning(MonitorId, Box<DegradedWarning>),
-    RemoveIntermittentWarning(MonitorId),
-    PutAddressWarning(MonitorId, Box<DegradedWarning>),
-    RemoveAddressWarning(MonitorId),
+    PutPartialWarning(MonitorId, PartialFailure, Box<DegradedWarning>),
+    RemovePartialWarning(MonitorId, PartialFailure),
     PutDisruptions(MonitorId, Box<Disruptions>),
     PutHeartbeat(Box<Heartbeat>),
     /// Removes a heartbeat and its decision state, but not its incidents. Remove its pings with
@@ -142,21 +140,6 @@ pub enum Change {
 }
 
 impl Change {
-    /// Saves a monitor's warning about a partial failure, or removes it.
-    #[must_use]
-    pub fn of_partial_warning(
-        id: MonitorId,
-        kind: PartialFailure,
-        open: Option<&DegradedWarning>,
-    ) -> Self {
-        match (kind, open.cloned().map(Box::new)) {
-            (PartialFailure::Intermittent, Some(open)) => Self::PutIntermittentWarning(id, open),
-            (PartialFailure::Intermittent, None) => Self::RemoveIntermittentWarning(id),
-            (PartialFailure::Address, Some(open)) => Self::PutAddressWarning(id, open),
-            (PartialFailure::Address, None) => Self::RemoveAddressWarning(id),
-        }
-    }
-
     /// The project of the resource that this change saves, if users configure such resources.
     pub fn resource_owner(&self) -> Option<ProjectId> {
         match self {

@@ -27,7 +27,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::recent_history::RecentHistory;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::time::Time;
-use vigilmon_common::warning::{PartialFailure, WarningAbout};
+use vigilmon_common::warning::{DegradedWarning, PartialFailure, WarningAbout};
 use vigilmon_runtime::clock::ClockSteps;
 use vigilmon_runtime::fault;
 use vigilmon_store::{Change, RegionResult};
@@ -498,7 +498,7 @@ impl Owner {
                         WarningAbout::Degraded { .. } => {}
                         // `commit` stores the warnings that are still open again.
                         WarningAbout::DegradedCleared { .. } => {
-                            let remove = |kind| Change::of_partial_warning(id, kind, None);
+                            let remove = |kind| Change::RemovePartialWarning(id, kind);
                             out.changes.extend(PartialFailure::ALL.map(remove));
                         }
                         WarningAbout::CertificateExpiring { .. }
@@ -590,8 +590,10 @@ impl Owner {
         ticket: Option<Ticket>,
     ) -> anyhow::Result<()> {
         for watched in out.save.iter().filter_map(|id| self.monitors.get(id)) {
-            let save =
-                |(kind, open)| Change::of_partial_warning(watched.monitor.id, kind, Some(open));
+            let save = |(kind, open)| {
+                let open = Box::new(DegradedWarning::clone(open));
+                Change::PutPartialWarning(watched.monitor.id, kind, open)
+            };
             out.changes
                 .extend(watched.state.partial_warnings().map(save));
         }

@@ -279,16 +279,12 @@ impl Writes {
                     self.remove(monitor_key(Table::of_warning(kind), id));
                 }
             }
-            Change::PutIntermittentWarning(id, it) => {
-                self.put(monitor_key(Table::IntermittentWarning, id), &*it);
+            Change::PutPartialWarning(id, kind, it) => {
+                self.put(monitor_key(Table::of_warning(kind), id), &*it);
             }
-            Change::RemoveIntermittentWarning(id) => {
-                self.remove(monitor_key(Table::IntermittentWarning, id));
+            Change::RemovePartialWarning(id, kind) => {
+                self.remove(monitor_key(Table::of_warning(kind), id));
             }
-            Change::PutAddressWarning(id, it) => {
-                self.put(monitor_key(Table::AddressWarning, id), &*it)
-            }
-            Change::RemoveAddressWarning(id) => self.remove(monitor_key(Table::AddressWarning, id)),
             Change::PutDurable(id, durable) => {
                 let value = frame(&monitor::durable_message(&durable));
                 self.writes.push((monitor_key(Durable, id), Some(value)));

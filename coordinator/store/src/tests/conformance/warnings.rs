@@ -25,10 +25,10 @@ async fn a_warning_is_kept_until_it_or_its_monitor_is_removed(fixture: &mut Fixt
     };
     let ids = [1, 2, 3].map(monitor_id);
     for kind in PartialFailure::ALL {
-        let puts = ids.map(|id| Change::of_partial_warning(id, kind, Some(&warning)));
+        let puts = ids.map(|id| Change::PutPartialWarning(id, kind, Box::new(warning.clone())));
         fixture.stores.state.commit(puts.into()).await.unwrap();
         let removals = vec![
-            Change::of_partial_warning(ids[1], kind, None),
+            Change::RemovePartialWarning(ids[1], kind),
             Change::RemoveMonitor(ids[2]),
         ];
         fixture.stores.state.commit(removals).await.unwrap();
