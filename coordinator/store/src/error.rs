@@ -79,6 +79,8 @@ enum Kind {
     Damage,
     /// fjall rejects the contents of a journal.
     Journal,
+    /// A store lacks acknowledged writes or required files.
+    Incomplete,
     Other,
 }
 
@@ -104,6 +106,17 @@ impl Cause {
         }
     }
 
+    pub(super) fn incomplete(text: impl fmt::Display) -> Self {
+        Self {
+            text: text.to_string(),
+            kind: Kind::Incomplete,
+        }
+    }
+
+    pub(super) fn is_incomplete(&self) -> bool {
+        self.kind == Kind::Incomplete
+    }
+
     pub(super) fn is_journal_damage(&self) -> bool {
         self.kind == Kind::Journal
     }
@@ -119,7 +132,7 @@ impl Cause {
     /// The error and its fix, for an embedded store that is open.
     pub(super) fn with_remedy(&self) -> String {
         let remedy = match self.kind {
-            Kind::Damage | Kind::Journal => {
+            Kind::Damage | Kind::Journal | Kind::Incomplete => {
                 "start the coordinator once with --recover to drop the damaged files"
             }
             Kind::Disk | Kind::Other => "free up space or repair the disk, then restart",

@@ -27,10 +27,6 @@ use super::{
     sled_state,
 };
 
-/// Starts the cause of an [`OpenError::Damaged`] that [`recover`] can fix.
-const INCOMPLETE: &str = "incomplete: ";
-/// Starts the cause of an [`OpenError::Damaged`] whose file [`recover`] can drop.
-const UNREADABLE: &str = "unreadable: ";
 /// The directory in which [`recover`] keeps the original files of what it changes.
 const ORIGINALS: &str = "before-recovery";
 /// The number of stray entries that an error lists.
@@ -54,7 +50,7 @@ pub enum OpenError {
         cause: String,
     },
     /// A store is corrupt or incomplete.
-    #[error("the {store} store in {} is {}", .folder.display(), explain(.store, .cause, .data, .backup.as_deref()))]
+    #[error("the {store} store in {} is {}", .folder.display(), explain(.store, .damage, .cause, .data, .backup.as_deref()))]
     Damaged {
         /// `state` or `history`.
         store: &'static str,
@@ -62,6 +58,7 @@ pub enum OpenError {
         folder: PathBuf,
         /// The data directory.
         data: PathBuf,
+        damage: Damage,
         cause: String,
         /// The newest backup that was found.
         backup: Option<PathBuf>,
@@ -82,8 +79,25 @@ pub enum OpenError {
     Unreadable(StoreError),
 }
 
+/// The kind of an [`OpenError::Damaged`], which determines its remedy.
+#[derive(Debug, Eq, PartialEq)]
+pub enum Damage {
+    /// Writes or files are missing. [`recover`] keeps the rest.
+    Incomplete,
+    /// A history file has invalid contents. [`recover`] drops it.
+    Unreadable,
+    /// The store must be replaced with an earlier copy.
+    Corrupt,
+}
+
 /// The cause, followed by one remedy per line, starting with the one that loses the least.
-fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> String {
+fn explain(
+    store: &str,
+    damage: &Damage,
+    cause: &str,
+    data: &Path,
+    backup: Option<&Path>,
+) -> String {
     let old = unused_name(data);
     let (file, newest) = match backup.map(|it| it.strip_prefix(data).unwrap_or(it)) {
         Some(name) => (
@@ -95,25 +109,26 @@ fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> Stri
             "no backup was found in the data directory".to_owned(),
         ),
     };
-    let is_incomplete = cause.starts_with(INCOMPLETE);
-    let (problem, recover) = if is_incomplete {
-        (
-            format!("{cause}\nThe directory was copied while in use, or a file is damaged."),
+    let (problem, recover) = match damage {
+        Damage::Incomplete => (
+            format!(
+                "incomplete: {cause}\nThe directory was copied while in use, or a file is damaged."
+            ),
             "Start once with --recover to keep all readable data. The latest changes can be lost."
                 .to_owned(),
-        )
-    } else if cause.starts_with(UNREADABLE) {
-        (
-            cause.to_owned(),
+        ),
+        Damage::Unreadable => (
+            format!("unreadable: {cause}"),
             "Start once with --recover to drop the damaged files. This loses the history in them."
                 .to_owned(),
-        )
-    } else {
-        let recover = format!(
-            "Replace the {store} directory with an earlier copy, and start once with --recover. \
-             This loses the {store} since that copy."
-        );
-        (format!("corrupt: {cause}"), recover)
+        ),
+        Damage::Corrupt => (
+            format!("corrupt: {cause}"),
+            format!(
+                "Replace the {store} directory with an earlier copy, and start once with \
+                 --recover. This loses the {store} since that copy."
+            ),
+        ),
     };
     let mut lines = vec![
         problem,
@@ -127,7 +142,7 @@ fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> Stri
         old = shell_word(&old),
         file = shell_word(&file),
     ));
-    if store == "history" && !is_incomplete {
+    if store == "history" && *damage != Damage::Incomplete {
         lines.push(
             "- Move the history directory away, and start once with --allow-missing-history. \
              This keeps the configuration, but loses all uptime and logs."
@@ -274,7 +289,11 @@ pub async fn recover(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Resul
             let _ = opened.stores.history.close().await;
             None
         }
-        Err(OpenError::Damaged { cause, .. }) if cause.starts_with(INCOMPLETE) => Some(cause),
+        Err(OpenError::Damaged {
+            damage: Damage::Incomplete,
+            cause,
+            ..
+        }) => Some(format!("incomplete: {cause}")),
         Err(OpenError::Damaged {
             store: "history", ..
         }) => None,
@@ -391,9 +410,9 @@ fn open_existing_tables(dir: &Path) -> Result<Option<FjallTables>, Cause> {
         let broken = keyspace_repair::find(dir).unwrap_or_default();
         let problems: Vec<_> = broken.into_iter().map(|it| it.problem).collect();
         if !cause.is_disk_error() && !problems.is_empty() {
-            Cause::new(format!("{INCOMPLETE}{}", problems.join(", ")))
+            Cause::incomplete(problems.join(", "))
         } else if cause.is_journal_damage() {
-            Cause::new(format!("{INCOMPLETE}{cause}"))
+            Cause::incomplete(cause)
         } else if cause.is_damage() {
             // Every table opens, so `recover` has no file that it could drop.
             Cause::new(format!("its list of tables is damaged ({cause})"))
@@ -453,10 +472,13 @@ async fn open_history(
         .find(|(.., last, expected)| last < expected);
     let lost = behind.map(|(store, unit, last, expected)| {
         let missing = counted(expected - last, unit);
-        let cause = format!(
-            "{INCOMPLETE}it ends at {unit} {last}, expected {expected} ({missing} missing)"
-        );
-        open_error(data, store, &data.path().join(store), &Cause::new(cause))
+        let cause = format!("it ends at {unit} {last}, expected {expected} ({missing} missing)");
+        open_error(
+            data,
+            store,
+            &data.path().join(store),
+            &Cause::incomplete(cause),
+        )
     });
     match lost {
         None => Ok(stores),
@@ -468,24 +490,27 @@ async fn open_history(
 }
 
 fn open_error(data: &DataDir, store: &'static str, dir: &Path, cause: &Cause) -> OpenError {
-    let text = if cause.is_damage() {
-        format!("{UNREADABLE}{cause}")
-    } else {
-        cause.to_string()
-    };
     let dir = dir.to_owned();
     if cause.is_disk_error() {
         return OpenError::Disk {
             store,
             folder: dir,
-            cause: text,
+            cause: cause.to_string(),
         };
     }
+    let damage = if cause.is_incomplete() {
+        Damage::Incomplete
+    } else if cause.is_damage() {
+        Damage::Unreadable
+    } else {
+        Damage::Corrupt
+    };
     OpenError::Damaged {
         store,
         folder: dir,
         data: data.path().to_owned(),
-        cause: text,
+        damage,
+        cause: cause.to_string(),
         backup: data.newest_backup(),
     }
 }
