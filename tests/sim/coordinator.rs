@@ -68,7 +68,7 @@ impl Coordinator {
             .filter(|&it| sim.world.is_built_in(it) && !sim.has(Defect::BuiltInRegionsUnknown))
             .map(|it| sim.world.regions[it].clone());
         let (built_in, retention) = (built_in.collect(), Retention::default());
-        let loaded = options.stores.state.load_compact().await.unwrap();
+        let loaded = options.stores.state.load().await.unwrap();
         let coordinator = Arc::new(Self {
             sim: sim.clone(),
             engine: engine::start(loaded, options, constants, built_in, retention, &tasks)

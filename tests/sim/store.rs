@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::incident::Scope;
-use vigilmon_common::monitor::Severity;
+use vigilmon_common::monitor::{CompactMonitor, Monitor, Severity};
 use vigilmon_common::notify::channel::{ChannelKind, Sealed};
 use vigilmon_store::{
-    Change, CommitNo, Entry, Health, Loaded, PendingRecord, State, StateStore, StoreError,
+    Change, CommitNo, Entry, Health, PendingRecord, State, StateStore, StoreError,
 };
 
 use crate::faults::KillPoint;
@@ -42,6 +42,14 @@ impl WatchedState {
             true => Err(StoreError::Closed { store: "state" }),
             false => Ok(()),
         }
+    }
+}
+
+fn edit_monitors(state: &mut State, edit: impl Fn(&mut Monitor)) {
+    for stored in state.monitors.values_mut() {
+        let mut monitor = stored.expand();
+        edit(&mut monitor);
+        *stored = CompactMonitor::shared(&monitor);
     }
 }
 
@@ -107,14 +115,13 @@ impl StateStore for WatchedState {
             }
         }
         if self.sim.has(Defect::DependenciesNotStored) {
-            for monitor in state.monitors.values_mut() {
-                monitor.spec.depends_on.clear();
-            }
+            edit_monitors(&mut state, |it| it.spec.depends_on.clear());
         }
         if self.sim.has(Defect::SeverityIgnored) {
-            for monitor in state.monitors.values_mut() {
-                monitor.spec.severity = Severity::Critical;
-            }
+            edit_monitors(&mut state, |it| it.spec.severity = Severity::Critical);
+        }
+        if self.sim.has(Defect::WarningsNotStored) {
+            state.partial_warnings.clear();
         }
         if self.sim.has(Defect::RouteMatchersIgnored) {
             for route in state.routes.values_mut() {
@@ -147,20 +154,6 @@ impl StateStore for WatchedState {
             state.rows.clear();
         }
         Ok(state)
-    }
-
-    /// Forwards the records that `State` lacks, and keeps the defects of [`Self::load`].
-    async fn load_compact(&self) -> Result<Loaded, StoreError> {
-        let mut stored = self.disk.load_compact().await?;
-        if self.sim.has(Defect::WarningsNotStored) {
-            stored.partial_warnings.clear();
-        }
-        let defective = Loaded::from(self.load().await?);
-        Ok(Loaded {
-            state: defective.state,
-            monitors: defective.monitors,
-            ..stored
-        })
     }
 
     async fn export(&self) -> Result<Vec<Entry>, StoreError> {

@@ -15,7 +15,7 @@ use vigilmon_engine::engine::Handle;
 use vigilmon_engine::engine::start::stored_routing;
 use vigilmon_engine::notify::SendersSlot;
 use vigilmon_runtime::random;
-use vigilmon_store::Loaded;
+use vigilmon_store::State;
 use vigilmon_store::postgres::{Cluster, DatabaseError};
 use vigilmon_store::secret::SecretKey;
 
@@ -152,26 +152,24 @@ impl OutageTracker {
     }
 
     /// Keeps the server settings, the channels and any open outage among these records.
-    pub(super) fn set_stored(&mut self, loaded: &Loaded) {
+    pub(super) fn set_stored(&mut self, state: &State) {
         let Process {
             settings,
             configured,
             clock,
             ..
         } = &*self.process;
-        if settings.borrow().version != loaded.state.settings.version {
-            settings.send_replace(Arc::new(
-                configured.resolve(&loaded.state.settings, &self.key),
-            ));
+        if settings.borrow().version != state.settings.version {
+            settings.send_replace(Arc::new(configured.resolve(&state.settings, &self.key)));
         }
-        self.routing = stored_routing(loaded, settings.borrow().link_base(), clock);
+        self.routing = stored_routing(state, settings.borrow().link_base(), clock);
         self.apply(Input::ChannelsLoaded);
         if self.alert.needs_recipients()
             && let Some(recipients) = self.recipients()
         {
             self.alert.adopt_restored(recipients);
         }
-        if let Some(stored) = Outage::find_open(loaded.state.incidents.values()) {
+        if let Some(stored) = Outage::find_open(state.incidents.values()) {
             self.alert.set(stored, AlertState::Known);
         }
     }

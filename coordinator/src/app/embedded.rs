@@ -18,7 +18,7 @@ use vigilmon_store as store;
 use vigilmon_store::backup::automatic::AutoBackups;
 use vigilmon_store::key_trial::KeyTrial;
 use vigilmon_store::keys::Keys;
-use vigilmon_store::{DataDir, Loaded, OpenError, Seal, StoreError, Stores};
+use vigilmon_store::{DataDir, OpenError, Opened, Seal, StoreError};
 
 use super::disk::{self, OutageMarker};
 use super::listeners::Listeners;
@@ -59,9 +59,9 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
     }
     let since = process.clock.now();
     let epoch = Epoch::new(since, random::bytes());
-    let (stores, loaded) = open_stores(process, epoch, &keys).await?;
+    let Opened { stores, state } = open_stores(process, epoch, &keys).await?;
     let term = Term::new(Arc::clone(process), stores);
-    let engine = term.start(loaded, &keys, None).await?;
+    let engine = term.start(state, &keys, None).await?;
     let marker = OutageMarker(process.data_dir.path());
     if let Some(outage) = marker.get().context(MARKER_UNUSABLE)? {
         engine.record_outage(outage).await?;
@@ -90,11 +90,7 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
     })
 }
 
-async fn open_stores(
-    process: &Process,
-    epoch: Epoch,
-    keys: &Keys,
-) -> anyhow::Result<(Stores, Loaded)> {
+async fn open_stores(process: &Process, epoch: Epoch, keys: &Keys) -> anyhow::Result<Opened> {
     let trial = Arc::new(KeyTrial::new(keys.secret.clone()));
     let opened = match open_or_recover(process, epoch, trial.clone()).await {
         Err(OpenError::Unreadable(_)) if trial.is_wrong_key() => {
@@ -110,16 +106,15 @@ async fn open_or_recover(
     process: &Process,
     epoch: Epoch,
     seal: Arc<dyn Seal>,
-) -> Result<(Stores, Loaded), OpenError> {
+) -> Result<Opened, OpenError> {
     let data = &process.data_dir;
     if process.options.recover {
         store::recover(data, epoch, seal.clone()).await?;
     }
     if process.options.allow_missing_history {
-        let opened = store::open_allowing_missing_history(data, epoch, seal).await?;
-        Ok((opened.stores, opened.state.into()))
+        store::open_allowing_missing_history(data, epoch, seal).await
     } else {
-        store::open_compact(data, epoch, seal).await
+        store::open(data, epoch, seal).await
     }
 }
 

@@ -22,7 +22,7 @@ use vigilmon_engine::{engine, notify};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store::keys::Keys;
 use vigilmon_store::postgres::Lease;
-use vigilmon_store::{Loaded, Stores};
+use vigilmon_store::{State, Stores};
 
 use super::process::Process;
 use super::provision::Provisioner;
@@ -65,10 +65,10 @@ impl Term {
     }
 
     /// Starts the engine, with the configured regions and provisioned tokens, and the notifier.
-    /// `loaded` must be the current content of the state store.
+    /// `state` must be the current content of the state store.
     pub(super) async fn start(
         &self,
-        loaded: Loaded,
+        state: State,
         keys: &Keys,
         lease: Option<Arc<Lease>>,
     ) -> anyhow::Result<Handle> {
@@ -80,11 +80,7 @@ impl Term {
             ..
         } = &*self.process;
         let process = &self.process;
-        let settings = Arc::new(
-            process
-                .configured
-                .resolve(&loaded.state.settings, &keys.secret),
-        );
+        let settings = Arc::new(process.configured.resolve(&state.settings, &keys.secret));
         process.settings.send_replace(Arc::clone(&settings));
         let metrics = Arc::new(Metrics::with_http(Arc::clone(counters)));
         let (sender, mailbox) = notify::channel();
@@ -109,7 +105,7 @@ impl Term {
             false => Vec::new(),
         };
         let engine =
-            engine::start(loaded, engine, constants, built_in, retention, &self.core).await?;
+            engine::start(state, engine, constants, built_in, retention, &self.core).await?;
         // Any project can take a free region ID, which must not prevent a start or a failover.
         let is_available = |region: &Region| {
             let is_foreign = engine.is_foreign_region(region);

@@ -12,7 +12,7 @@ use vigilmon_common::id::{
 };
 use vigilmon_common::incident::Incident;
 use vigilmon_common::maintenance::{self, LogChange};
-use vigilmon_common::monitor::Monitor;
+use vigilmon_common::monitor::{CompactMonitor, Monitor};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::notify::row::OutboxEntry;
@@ -174,16 +174,19 @@ pub struct State {
     pub alive: Option<Time>,
     /// The revision of the assignments.
     pub revision: u64,
-    pub monitors: BTreeMap<MonitorId, Monitor>,
+    pub monitors: BTreeMap<MonitorId, Arc<CompactMonitor>>,
     /// The decision state of each monitor, including its open incident.
     pub durables: BTreeMap<MonitorId, Durable>,
+    pub partial_warnings: BTreeMap<(MonitorId, PartialFailure), DegradedWarning>,
     pub heartbeats: BTreeMap<MonitorId, Heartbeat>,
     /// The decision state of each heartbeat, including its open incident.
     pub heartbeat_durables: BTreeMap<MonitorId, heartbeat::Durable>,
+    pub disruptions: BTreeMap<MonitorId, Disruptions>,
     /// The ping key of the `default` project, once there is one.
     pub ping_key: Option<PingKeyRecord>,
     /// The ping keys of the other projects.
     pub project_ping_keys: BTreeMap<ProjectId, PingKeyRecord>,
+    pub incoming_keys: Vec<IncomingKey>,
     /// All projects except `default`.
     pub projects: BTreeMap<ProjectId, Project>,
     /// The emails that each project sent on the last day on which it sent any.
@@ -193,11 +196,17 @@ pub struct State {
     /// The outbox entries.
     pub rows: BTreeMap<RowId, OutboxEntry>,
     pub channels: BTreeMap<ChannelId, Channel>,
+    pub reports: BTreeMap<ChannelId, ChannelReport>,
+    /// The overrides of each rotation.
+    pub overrides: BTreeMap<ChannelId, Overrides>,
+    pub shift_notices: BTreeMap<ChannelId, ShiftNotices>,
     pub routes: BTreeMap<RouteId, Route>,
+    pub objectives: Vec<Objective>,
     pub silences: BTreeMap<SilenceId, Silence>,
     /// The maintenance logs of all projects.
     pub maintenance: BTreeMap<maintenance::RecordKey, maintenance::Record>,
     pub status_pages: BTreeMap<StatusPageId, StatusPage>,
+    pub page_details: BTreeMap<StatusPageId, PageDetails>,
     /// Posts by status page and number.
     pub posts: BTreeMap<(StatusPageId, u64), Post>,
     /// The subscribers of each page that has ever had any.
@@ -206,6 +215,8 @@ pub struct State {
     pub mailings: BTreeMap<StatusPageId, Mailings>,
     /// The mailing cursors that have advanced.
     pub mailing_progress: BTreeMap<StatusPageId, Progress>,
+    /// The records of removed objects.
+    pub removals: Vec<Removal>,
     pub regions: BTreeMap<Region, RegionRecord>,
     pub agents: BTreeMap<AgentId, AgentRecord>,
     pub agent_tokens: BTreeMap<TokenId, AgentTokenRecord>,
@@ -229,23 +240,32 @@ impl State {
             revision: 0,
             monitors: BTreeMap::new(),
             durables: BTreeMap::new(),
+            partial_warnings: BTreeMap::new(),
             heartbeats: BTreeMap::new(),
             heartbeat_durables: BTreeMap::new(),
+            disruptions: BTreeMap::new(),
             ping_key: None,
             project_ping_keys: BTreeMap::new(),
+            incoming_keys: Vec::new(),
             projects: BTreeMap::new(),
             email_counts: BTreeMap::new(),
             incidents: BTreeMap::new(),
             rows: BTreeMap::new(),
             channels: BTreeMap::new(),
+            reports: BTreeMap::new(),
+            overrides: BTreeMap::new(),
+            shift_notices: BTreeMap::new(),
             routes: BTreeMap::new(),
+            objectives: Vec::new(),
             silences: BTreeMap::new(),
             maintenance: BTreeMap::new(),
             status_pages: BTreeMap::new(),
+            page_details: BTreeMap::new(),
             posts: BTreeMap::new(),
             subscribers: BTreeMap::new(),
             mailings: BTreeMap::new(),
             mailing_progress: BTreeMap::new(),
+            removals: Vec::new(),
             regions: BTreeMap::new(),
             agents: BTreeMap::new(),
             agent_tokens: BTreeMap::new(),

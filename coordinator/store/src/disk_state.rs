@@ -10,12 +10,11 @@ use vigilmon_runtime::fault;
 use super::error::Cause;
 use super::owner::{Engine, Failure, Owner, Reply};
 use super::record::state::{
-    Write, Writes, is_pending, outbox_prefix, pending, pending_prefix, read_record,
+    Write, Writes, is_pending, outbox_prefix, pending, pending_prefix, read_in_parallel,
+    read_record,
 };
 use super::record::{RECORDS_PER_PACK, Seal};
-use super::{
-    Change, CommitNo, Entry, Health, Loaded, PendingRecord, Plain, State, StateStore, StoreError,
-};
+use super::{Change, CommitNo, Entry, Health, PendingRecord, Plain, State, StateStore, StoreError};
 
 /// An ordered key-value map, implemented by each storage engine. All calls block.
 pub(super) trait Tree: Send {
@@ -117,13 +116,9 @@ impl StateStore for DiskState {
     }
 
     async fn load(&self) -> Result<State, StoreError> {
-        Ok(self.load_compact().await?.into_state())
-    }
-
-    async fn load_compact(&self) -> Result<Loaded, StoreError> {
         let entries = self.owner.request(Request::Load).await?;
         let seal = Arc::clone(&self.seal);
-        let read = move || Loaded::read(entries, &*seal);
+        let read = move || read_in_parallel(entries, &*seal);
         let state = match self.owner.is_inline() {
             true => Ok(read()),
             false => tokio::task::spawn_blocking(read).await,

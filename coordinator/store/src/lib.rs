@@ -45,7 +45,6 @@ mod journals;
 pub mod key_trial;
 pub mod keys;
 mod keyspace_repair;
-mod loaded;
 mod manifest;
 pub mod memory;
 pub mod open;
@@ -75,8 +74,7 @@ pub use history::{
     HistoryNo, HistoryRecord, IncidentQuery, KeptMessage, PendingId, PendingRecord, RefusalRecord,
     RegionResult, ResultQuery, SEAL_AGE, SUMMARY_AGE, StoredPing,
 };
-pub use loaded::Loaded;
-pub use open::{OpenError, Opened, open, open_allowing_missing_history, open_compact, recover};
+pub use open::{OpenError, Opened, open, open_allowing_missing_history, recover};
 pub use record::{Plain, Seal, SealError};
 
 /// The format version of stored records. Increment it with every change to their protobuf messages.
@@ -95,12 +93,6 @@ pub trait StateStore: Send + Sync {
     /// # Errors
     /// The store failed, or holds a record that this version cannot read.
     async fn load(&self) -> Result<State, StoreError>;
-
-    /// Like [`Self::load`], with compact monitors and the records that [`State`] lacks. The default
-    /// omits those records, so a store that wraps another must forward this method.
-    async fn load_compact(&self) -> Result<Loaded, StoreError> {
-        Ok(self.load().await?.into())
-    }
 
     /// The outbox, ordered by ID.
     ///

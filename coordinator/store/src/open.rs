@@ -23,8 +23,7 @@ use super::owner::{Failure, catch_panic};
 use super::record::Seal;
 use super::record::state::{rejoined, restored};
 use super::{
-    DiskState, Entry, Loaded, State, StateStore, StoreError, Stores, journals, keyspace_repair,
-    sled_state,
+    DiskState, Entry, State, StateStore, StoreError, Stores, journals, keyspace_repair, sled_state,
 };
 
 /// The directory in which [`recover`] keeps the original files of what it changes.
@@ -176,17 +175,6 @@ pub struct Opened {
 /// # Errors
 /// A store is corrupt or was written by another version, or the disk is full.
 pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<Opened, OpenError> {
-    let (stores, loaded) = open_compact(data, fresh, seal).await?;
-    let state = loaded.into_state();
-    Ok(Opened { stores, state })
-}
-
-/// Like [`open`], with compact monitors.
-pub async fn open_compact(
-    data: &DataDir,
-    fresh: Epoch,
-    seal: Arc<dyn Seal>,
-) -> Result<(Stores, Loaded), OpenError> {
     let is_first_opening = data.begin_opening();
     reject_stray_entries(data)?;
     let path = data.state();
@@ -215,9 +203,9 @@ pub async fn open_compact(
     let opened = open_split(data, seal).await;
     let tables = tables.await.unwrap_or_else(|error| Err(Cause::new(error)));
     let opened = match opened {
-        Ok((state_store, loaded)) => open_history(data, tables, state_store, &loaded.state)
+        Ok((state_store, state)) => open_history(data, tables, state_store, &state)
             .await
-            .map(|stores| (stores, loaded)),
+            .map(|stores| Opened { stores, state }),
         Err(error) => Err(error),
     };
     match &opened {
@@ -226,7 +214,7 @@ pub async fn open_compact(
     }
     .map_err(of_state)?;
     let opened = opened?;
-    let upgraded = data.upgrade(&opened.0, is_first_opening).await;
+    let upgraded = data.upgrade(&opened.stores, is_first_opening).await;
     upgraded.map_err(|e| of_state(e.into()))?;
     Ok(opened)
 }
@@ -261,7 +249,7 @@ pub async fn open_allowing_missing_history(
     }
     let path = data.state();
     let failed = |error: StoreError| open_error(data, "state", &path, &Cause::new(error));
-    let (store, Loaded { state, .. }, _) = open_state(data, Arc::clone(&seal)).await?;
+    let (store, state, _) = open_state(data, Arc::clone(&seal)).await?;
     let entries = store.export().await.map_err(failed)?;
     store.close().await.map_err(failed)?;
     drop(store);
@@ -309,7 +297,7 @@ pub async fn recover(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Resul
     copy_files(&data.state(), &originals.join("state")).map_err(of_state)?;
     let history =
         catch_panic(|| repair_history(&data.history(), broken, &originals)).map_err(of_history)?;
-    let (store, Loaded { state, .. }, _) = open_state(data, seal).await?;
+    let (store, state, _) = open_state(data, seal).await?;
     let mut records = store.records().await.map_err(state_failed)?;
     store.close().await.map_err(state_failed)?;
     drop(store);
@@ -365,7 +353,7 @@ fn repair_history(
 
 /// Opens the state store, first rewriting it if any value exceeds the current size limit. The state
 /// is small, and is loaded in full at startup anyway.
-async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(DiskState, Loaded), OpenError> {
+async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(DiskState, State), OpenError> {
     let (store, state, has_large_values) = open_state(data, Arc::clone(&seal)).await?;
     if !has_large_values {
         return Ok((store, state));
@@ -387,12 +375,12 @@ async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(DiskState, L
 async fn open_state(
     data: &DataDir,
     seal: Arc<dyn Seal>,
-) -> Result<(DiskState, Loaded, bool), OpenError> {
+) -> Result<(DiskState, State, bool), OpenError> {
     let path = data.state();
     let damaged = |cause: Cause| open_error(data, "state", &path, &cause);
     let (store, has_large_values) =
         catch_panic(|| sled_state::open(&path, seal)).map_err(damaged)?;
-    let loaded = store.load_compact().await;
+    let loaded = store.load().await;
     if loaded.is_err() {
         // Report the load error, even if closing fails too.
         let _ = store.close().await;

@@ -92,7 +92,8 @@ async fn store_results(data: &Path) -> (Time, Duration) {
         .monitors
         .values()
         .next()
-        .expect("the monitor was added");
+        .expect("the monitor was added")
+        .expand();
     let (since, until) = (monitor.created_at - INTERVAL * CHECKS, monitor.created_at);
     let backdated = Change::PutMonitor(Box::new(Monitor {
         created_at: since,
@@ -104,7 +105,7 @@ async fn store_results(data: &Path) -> (Time, Duration) {
     let history = &opened.stores.history;
     for first in (0..CHECKS).step_by(CHECKS_PER_BLOCK as usize) {
         let checks = first..first + CHECKS_PER_BLOCK;
-        let block: Vec<_> = checks.flat_map(|n| results(monitor, since, n)).collect();
+        let block: Vec<_> = checks.flat_map(|n| results(&monitor, since, n)).collect();
         history
             .append(&block)
             .await

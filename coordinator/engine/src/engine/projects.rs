@@ -14,13 +14,11 @@ use vigilmon_common::heartbeat::ping_token_taken;
 use vigilmon_common::id::{ChannelId, Epoch, ProjectId};
 use vigilmon_common::identity;
 use vigilmon_common::maintenance::LogChange;
-use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::project::Project;
-use vigilmon_common::report::{ChannelReport, only_channels};
-use vigilmon_common::rotation::Overrides;
+use vigilmon_common::report::only_channels;
 use vigilmon_common::status_page::StatusPage;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
@@ -131,21 +129,20 @@ struct Tables {
 }
 
 impl Projects {
+    /// Moves the monitors, reports and overrides out of `state`, and copies the rest.
     pub(crate) fn load(
-        state: &State,
-        monitors: Vec<Arc<CompactMonitor>>,
-        mut reports: BTreeMap<ChannelId, ChannelReport>,
-        mut overrides: BTreeMap<ChannelId, Overrides>,
+        state: &mut State,
         public_url: &str,
         clock: &SharedClock,
         now: Time,
     ) -> Self {
         let index = Index::default();
-        let mut directories = Directory::load(state, monitors.into_iter(), &index, now);
+        let monitors = std::mem::take(&mut state.monitors).into_values();
+        let mut directories = Directory::load(state, monitors, &index, now);
         for channel in state.channels.values() {
             if let Some(directory) = directories.get_mut(&channel.project) {
-                directory.set_report(channel.id, reports.remove(&channel.id));
-                if let Some(overrides) = overrides.remove(&channel.id) {
+                directory.set_report(channel.id, state.reports.remove(&channel.id));
+                if let Some(overrides) = state.overrides.remove(&channel.id) {
                     directory.put_overrides(channel.id, overrides);
                 }
             }

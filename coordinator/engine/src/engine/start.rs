@@ -2,6 +2,7 @@
 //! pings, including their effects.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread;
@@ -24,7 +25,7 @@ use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 use vigilmon_runtime::clock::{ClockSteps, SharedClock};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store::undo::RETENTION;
-use vigilmon_store::{Loaded, State, Stores};
+use vigilmon_store::{State, Stores};
 
 use super::applied::AppliedWatermark;
 use super::command::owner_of;
@@ -69,12 +70,12 @@ pub struct Options {
     pub bodies_max: u64,
 }
 
-/// Spawns the owners of the `loaded` state under `tasks`, and replays unapplied inputs. `built_in`
+/// Spawns the owners of the stored `state` under `tasks`, and replays unapplied inputs. `built_in`
 /// has the regions whose agents run in this process.
 ///
 /// The future is boxed, so that the owner tasks are compiled in this crate and not in the caller's.
 pub fn start(
-    loaded: Loaded,
+    state: State,
     options: Options,
     constants: Constants,
     built_in: Vec<Region>,
@@ -82,48 +83,25 @@ pub fn start(
     tasks: &Supervisor,
 ) -> BoxFuture<'_, anyhow::Result<Handle>> {
     Box::pin(start_tasks(
-        loaded, options, constants, built_in, retention, tasks,
+        state, options, constants, built_in, retention, tasks,
     ))
 }
 
 /// Like [`Handle::outage_routing`] of `default`, for a coordinator without a running engine.
-pub fn stored_routing(loaded: &Loaded, public_url: &str, clock: &SharedClock) -> Arc<Routing> {
-    let state = State {
-        channels: loaded.state.channels.clone(),
-        routes: loaded.state.routes.clone(),
-        ..State::new(loaded.state.epoch)
+pub fn stored_routing(stored: &State, public_url: &str, clock: &SharedClock) -> Arc<Routing> {
+    let mut state = State {
+        channels: stored.channels.clone(),
+        reports: stored.reports.clone(),
+        overrides: stored.overrides.clone(),
+        routes: stored.routes.clone(),
+        ..State::new(stored.epoch)
     };
-    let (reports, overrides, now) = (
-        loaded.reports.clone(),
-        loaded.overrides.clone(),
-        clock.now(),
-    );
-    let projects = Projects::load(
-        &state,
-        Vec::new(),
-        reports,
-        overrides,
-        public_url,
-        clock,
-        now,
-    );
+    let projects = Projects::load(&mut state, public_url, clock, clock.now());
     projects.default_project().routing_in(state.epoch)
 }
 
 async fn start_tasks(
-    Loaded {
-        mut state,
-        monitors,
-        reports,
-        page_details,
-        overrides,
-        shift_notices,
-        partial_warnings,
-        disruptions,
-        removals,
-        objectives,
-        incoming_keys,
-    }: Loaded,
+    mut state: State,
     options: Options,
     constants: Constants,
     built_in: Vec<Region>,
@@ -140,37 +118,29 @@ async fn start_tasks(
     }
     #[expect(clippy::disallowed_methods, reason = "the task is awaited below")]
     let uptime = tokio::spawn(SharedUptime::load(options.stores.clone(), steps, now));
-    let projects = Projects::load(
-        &state,
-        monitors,
-        reports,
-        overrides,
-        &options.public_url,
-        &options.clock,
-        now,
-    );
-    for (id, details) in page_details {
+    let projects = Projects::load(&mut state, &options.public_url, &options.clock, now);
+    for (id, details) in take(&mut state.page_details) {
         let project = projects.owner(&super::Key::StatusPage(id));
         project.directory.write().put_page_details(id, details);
     }
-    for (id, notices) in shift_notices {
+    for (id, notices) in take(&mut state.shift_notices) {
         let project = projects.owner(&super::Key::Channel(id));
         project
             .directory
             .write()
             .set_shift_notices(id, Some(notices));
     }
-    for objective in objectives {
+    for objective in take(&mut state.objectives) {
         if let Some(project) = projects.find(objective.project) {
             project.directory.write().put_objective(objective);
         }
     }
-    for key in incoming_keys {
+    for key in take(&mut state.incoming_keys) {
         if let Some(project) = projects.find(key.project) {
             project.directory.write().put_incoming_key(key);
         }
     }
-    for record in removals {
+    for record in take(&mut state.removals) {
         if let Some(project) = projects.find(record.project) {
             project.changes.continue_after(record.change);
             project
@@ -189,6 +159,7 @@ async fn start_tasks(
     );
     let jumps = JumpDetector::new(started, context.uptime.jump_at_start);
     let monitors = all_monitors(&context.projects);
+    let partial_warnings = take(&mut state.partial_warnings);
     let (owners, (assignments, statuses)) = thread::scope(|scope| {
         let assigning = scope.spawn(|| assign(&state, &context.projects, &monitors, now));
         let owners = adopt(
@@ -227,6 +198,7 @@ async fn start_tasks(
     replay(&context, &senders, &state).await?;
 
     let (downtime_sender, downtime) = watch::channel(None);
+    let disruptions = take(&mut state.disruptions);
     let heartbeats = start_heartbeats(
         &context,
         &state,

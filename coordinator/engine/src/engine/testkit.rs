@@ -25,8 +25,8 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Clock;
 use vigilmon_runtime::supervisor::Supervisor;
 use vigilmon_store::{
-    Change, CommitNo, DataDir, Entry, Health, Loaded, PendingRecord, Plain, State, StateStore,
-    StoreError, Stores, backup, memory, open, token,
+    Change, CommitNo, DataDir, Entry, Health, PendingRecord, Plain, State, StateStore, StoreError,
+    Stores, backup, memory, open, token,
 };
 
 use crate::engine::fleet::Failure;
@@ -171,10 +171,6 @@ impl StateStore for CrashableStore {
         self.inner.load().await
     }
 
-    async fn load_compact(&self) -> Result<Loaded, StoreError> {
-        self.inner.load_compact().await
-    }
-
     async fn export(&self) -> Result<Vec<Entry>, StoreError> {
         self.inner.export().await
     }
@@ -279,7 +275,7 @@ impl Fixture {
             intake,
             bodies_max,
         };
-        let loaded = options.stores.state.load_compact().await.unwrap();
+        let loaded = options.stores.state.load().await.unwrap();
         let (constants, retention) = (Constants::default(), Retention::default());
         let engine = engine::start(loaded, options, constants, Vec::new(), retention, &tasks)
             .await

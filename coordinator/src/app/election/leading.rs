@@ -78,7 +78,7 @@ impl Election {
         let (mut serving, members) = (None, watch::Sender::new(Vec::new()));
         let work = async {
             self.announce_leading(&members).await;
-            let loaded = stores.state.load_compact().await?;
+            let loaded = stores.state.load().await?;
             self.tracker.lock().await.set_stored(&loaded);
             lost.narrow(&stores, process.clock.now()).await?;
             let engine = term.start(loaded, keys, Some(Arc::clone(lease))).await?;

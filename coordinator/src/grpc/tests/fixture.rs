@@ -295,12 +295,7 @@ impl tonic::service::Interceptor for Bearer {
 
 /// Starts an engine with the default constants and retention, and without built-in regions.
 pub(crate) async fn start_engine(options: engine::Options, tasks: &Supervisor) -> engine::Handle {
-    let loaded = options
-        .stores
-        .state
-        .load_compact()
-        .await
-        .expect("the state loads");
+    let loaded = options.stores.state.load().await.expect("the state loads");
     let (constants, retention) = (Constants::default(), Retention::default());
     engine::start(loaded, options, constants, Vec::new(), retention, tasks)
         .await

@@ -4,9 +4,9 @@ use super::Membership;
 use super::connection::Value::List;
 use super::connection::{DatabaseError, Row};
 use super::session::TIMEOUT_MAX;
-use crate::record::state::routing_prefixes;
+use crate::record::state::{read_in_parallel, routing_prefixes};
 use crate::tables::END;
-use crate::{Entry, Loaded, Seal, StoreError};
+use crate::{Entry, Seal, State, StoreError};
 
 /// Encoded records from one snapshot of the state.
 pub struct Records(Vec<Entry>);
@@ -16,8 +16,8 @@ impl Records {
     ///
     /// # Errors
     /// This version cannot read a record.
-    pub fn decode(self, seal: &dyn Seal) -> Result<Option<Loaded>, StoreError> {
-        Loaded::read(self.0, seal)
+    pub fn decode(self, seal: &dyn Seal) -> Result<Option<State>, StoreError> {
+        read_in_parallel(self.0, seal)
     }
 }
 

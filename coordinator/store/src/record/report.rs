@@ -1,14 +1,8 @@
 //! Storage encoding of the scheduled reports of channels.
 
-use vigilmon_common::id::ChannelId;
 use vigilmon_common::report::{ChannelReport, Frequency, ReportSettings, Target};
 
-use super::{Invalid, Stored, decode, id, parse_field, pb, required};
-
-/// The record at a key, with the channel that it belongs to.
-pub(super) fn read(key: &[u8], value: &[u8]) -> Result<(ChannelId, ChannelReport), Invalid> {
-    Ok((id(key, ChannelId::from_bytes)?, decode(value)?))
-}
+use super::{Invalid, Stored, parse_field, pb, required};
 
 impl Stored for ChannelReport {
     type Message = pb::ChannelReport;

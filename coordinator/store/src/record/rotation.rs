@@ -9,7 +9,7 @@ use vigilmon_common::incident::Handoffs;
 use vigilmon_common::rotation::{Hours, Override, Overrides, Rotation, ShiftNotices};
 use vigilmon_common::time::Time;
 
-use super::{Invalid, Stored, decode, id, ids, parse_field, pb, period, raw, time};
+use super::{Invalid, Stored, id, ids, parse_field, pb, period, raw, time};
 
 impl Stored for Rotation {
     type Message = pb::Rotation;
@@ -46,11 +46,6 @@ impl Stored for Rotation {
             otherwise: otherwise.transpose()?,
         })
     }
-}
-
-/// The record at a key, with the rotation that it belongs to.
-pub(super) fn read<T: Stored>(key: &[u8], value: &[u8]) -> Result<(ChannelId, T), Invalid> {
-    Ok((id(key, ChannelId::from_bytes)?, decode(value)?))
 }
 
 impl Stored for Overrides {

@@ -4,38 +4,35 @@
 //! shard is a contiguous range. Records that belong to no monitor are in the fleet shard. Storage
 //! engines write the output of [`Writes::new`] and pass their entries to [`read`].
 
+mod parallel;
 mod verification;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::account::{AccountChange, Email};
 use vigilmon_common::fleet::system;
-use vigilmon_common::heartbeat::Disruptions;
 use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId, ProjectId, StatusPageId};
 use vigilmon_common::identity::{self, MONITOR_SHARDS};
 use vigilmon_common::maintenance::{LogChange, Record};
-use vigilmon_common::monitor::Monitor;
-use vigilmon_common::objective::Objective;
+use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::project::quota::EmailCount;
-use vigilmon_common::report::ChannelReport;
-use vigilmon_common::rotation::{Overrides, ShiftNotices};
-use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::subscriber::SubscriberChange;
 use vigilmon_common::time::Time;
-use vigilmon_common::warning::{DegradedWarning, PartialFailure};
+use vigilmon_common::warning::PartialFailure;
 
+pub(crate) use self::parallel::read_in_parallel;
 pub(crate) use self::verification::Verification;
 use super::{
     Invalid, Seal, Stored, decode, encode, frame, heartbeat, id, mailing, monitor, packs, pb, raw,
-    report, rotation, status_page, time, unframe,
+    status_page, time, unframe,
 };
 use crate::change::missing_incident_error;
-use crate::undo::Removal;
 use crate::{
-    Change, CommitNo, Entry, HistoryNo, HistoryRecord, IncomingKey, PendingId, PendingRecord,
-    PingKeyRecord, State, StoreError,
+    Change, CommitNo, Entry, HistoryNo, HistoryRecord, PendingId, PendingRecord, PingKeyRecord,
+    State, StoreError,
 };
 
 /// The shard of everything that belongs to no monitor.
@@ -470,17 +467,10 @@ pub(crate) fn read_record<T: Stored>(value: &[u8]) -> Result<T, StoreError> {
     decode(value).map_err(|e| unreadable(T::NAME, &e))
 }
 
-pub(crate) fn read_monitor(value: &[u8], seal: &dyn Seal) -> Result<Monitor, StoreError> {
-    monitor::decode(value, seal).map_err(|e| unreadable("monitor", &e))
-}
-
-/// The table and the ID in a key.
-pub(crate) fn without_shard(key: &[u8]) -> &[u8] {
-    key.get(5..).unwrap_or_default()
-}
-
-pub(crate) fn is_monitor(key: &[u8]) -> bool {
-    without_shard(key).starts_with(&[Table::Monitor as u8])
+/// Compacts the monitor immediately, because the full ones would take five times the memory.
+fn read_monitor(value: &[u8], seal: &dyn Seal) -> Result<Arc<CompactMonitor>, StoreError> {
+    let monitor = monitor::decode(value, seal).map_err(|e| unreadable("monitor", &e))?;
+    Ok(CompactMonitor::shared(&monitor))
 }
 
 /// Whether the key belongs to a pending history record.
@@ -673,106 +663,16 @@ pub(crate) fn read_agent_tokens(
     tokens.map(|(_, value)| read_record(value)).collect()
 }
 
-/// Decodes the reports of channels among a tree's entries.
-pub(crate) fn read_reports(
-    entries: &[Entry],
-) -> Result<BTreeMap<ChannelId, ChannelReport>, StoreError> {
-    let prefix = fleet(Table::Report, &[]);
-    let reports = entries
-        .iter()
-        .filter_map(|(key, value)| Some(report::read(key.strip_prefix(prefix.as_slice())?, value)));
-    reports
-        .map(|it| it.map_err(|e| unreadable("report", &e)))
-        .collect()
+/// Decodes a record whose key is the ID of its monitor or heartbeat.
+fn read_by_monitor<T: Stored>(key: &[u8], value: &[u8]) -> Result<(MonitorId, T), StoreError> {
+    let monitor = id(key, MonitorId::from_bytes).map_err(|e| unreadable(T::NAME, &e))?;
+    Ok((monitor, read_record(value)?))
 }
 
-/// Decodes the overrides of rotations among a tree's entries.
-pub(crate) fn read_overrides(
-    entries: &[Entry],
-) -> Result<BTreeMap<ChannelId, Overrides>, StoreError> {
-    read_by_rotation(Table::Overrides, entries)
-}
-
-/// Decodes the shift notices of rotations among a tree's entries.
-pub(crate) fn read_shift_notices(
-    entries: &[Entry],
-) -> Result<BTreeMap<ChannelId, ShiftNotices>, StoreError> {
-    read_by_rotation(Table::ShiftNotices, entries)
-}
-
-fn read_by_rotation<T: Stored>(
-    table: Table,
-    entries: &[Entry],
-) -> Result<BTreeMap<ChannelId, T>, StoreError> {
-    let prefix = fleet(table, &[]);
-    let records = entries.iter().filter_map(|(key, value)| {
-        Some(rotation::read(key.strip_prefix(prefix.as_slice())?, value))
-    });
-    records
-        .map(|it| it.map_err(|e| unreadable(T::NAME, &e)))
-        .collect()
-}
-
-/// Decodes the details of status pages among a tree's entries.
-pub(crate) fn read_page_details(
-    entries: &[Entry],
-) -> Result<BTreeMap<StatusPageId, PageDetails>, StoreError> {
-    read_table(Table::PageDetails, entries).map(BTreeMap::from_iter)
-}
-
-/// Decodes the records of removed objects among a tree's entries.
-pub(crate) fn read_removals(entries: &[Entry]) -> Result<Vec<Removal>, StoreError> {
-    read_table(Table::Removal, entries)
-}
-
-/// Decodes the objectives among a tree's entries.
-pub(crate) fn read_objectives(entries: &[Entry]) -> Result<Vec<Objective>, StoreError> {
-    read_table(Table::Objective, entries)
-}
-
-/// Decodes the keys for incoming alerts among a tree's entries.
-pub(crate) fn read_incoming_keys(entries: &[Entry]) -> Result<Vec<IncomingKey>, StoreError> {
-    read_table(Table::IncomingKey, entries)
-}
-
-fn read_table<T: Stored>(table: Table, entries: &[Entry]) -> Result<Vec<T>, StoreError> {
-    let prefix = fleet(table, &[]);
-    let records = entries.iter().filter(|(key, _)| key.starts_with(&prefix));
-    records.map(|(_, value)| read_record(value)).collect()
-}
-
-/// Decodes the warnings about partial failures among a tree's entries.
-pub(crate) fn read_partial_warnings(
-    entries: &[Entry],
-) -> Result<BTreeMap<(MonitorId, PartialFailure), DegradedWarning>, StoreError> {
-    let mut all = BTreeMap::new();
-    for kind in PartialFailure::ALL {
-        let open = read_by_monitor(Table::of_warning(kind), entries)?;
-        all.extend(open.into_iter().map(|(id, it)| ((id, kind), it)));
-    }
-    Ok(all)
-}
-
-/// Decodes the disruptions of heartbeats among a tree's entries.
-pub(crate) fn read_disruptions(
-    entries: &[Entry],
-) -> Result<BTreeMap<MonitorId, Disruptions>, StoreError> {
-    read_by_monitor(Table::Disruptions, entries)
-}
-
-fn read_by_monitor<T: Stored>(
-    table: Table,
-    entries: &[Entry],
-) -> Result<BTreeMap<MonitorId, T>, StoreError> {
-    let mut records = BTreeMap::new();
-    for (key, value) in entries {
-        if let Some(monitor) = without_shard(key).strip_prefix(&[table as u8]) {
-            let monitor =
-                id(monitor, MonitorId::from_bytes).map_err(|e| unreadable(T::NAME, &e))?;
-            records.insert(monitor, read_record(value)?);
-        }
-    }
-    Ok(records)
+/// Decodes a record whose key is the ID of its channel.
+fn read_by_channel<T: Stored>(key: &[u8], value: &[u8]) -> Result<(ChannelId, T), StoreError> {
+    let channel = id(key, ChannelId::from_bytes).map_err(|e| unreadable(T::NAME, &e))?;
+    Ok((channel, read_record(value)?))
 }
 
 /// The IDs of the open incidents of monitors and heartbeats.
@@ -831,11 +731,11 @@ fn load_entry(
                 .extend(incident.map(|incident| (id, incident)));
             state.durables.insert(id, durable);
         }
-        // These are only validated here. See `read_by_monitor`.
-        Table::Disruptions => drop(read_record::<Disruptions>(value)?),
-        Table::IntermittentWarning | Table::AddressWarning => {
-            drop(read_record::<DegradedWarning>(value)?)
+        Table::Disruptions => state.disruptions.extend([read_by_monitor(key, value)?]),
+        Table::IntermittentWarning => {
+            load_warning(state, PartialFailure::Intermittent, key, value)?
         }
+        Table::AddressWarning => load_warning(state, PartialFailure::Address, key, value)?,
         Table::Heartbeat => put!(heartbeats, id),
         Table::HeartbeatDurable => {
             let (id, durable, incident) =
@@ -847,22 +747,17 @@ fn load_entry(
         Table::Incident => put!(incidents, id),
         Table::Row => put!(rows, id),
         Table::Channel => put!(channels, id),
-        // Only validated here, because `State` has no field for it. See `read_reports`.
-        Table::Report => drop(report::read(key, value).map_err(|e| unreadable("report", &e))?),
-        // These two are only validated here. See `read_by_rotation`.
-        Table::Overrides => drop(
-            rotation::read::<Overrides>(key, value).map_err(|e| unreadable(Overrides::NAME, &e))?,
-        ),
-        Table::ShiftNotices => drop(
-            rotation::read::<ShiftNotices>(key, value)
-                .map_err(|e| unreadable(ShiftNotices::NAME, &e))?,
-        ),
+        Table::Report => state.reports.extend([read_by_channel(key, value)?]),
+        Table::Overrides => state.overrides.extend([read_by_channel(key, value)?]),
+        Table::ShiftNotices => state.shift_notices.extend([read_by_channel(key, value)?]),
         Table::Route => put!(routes, id),
         Table::Silence => put!(silences, id),
         Table::Maintenance => insert(&mut state.maintenance, read_record(value)?, Record::key),
         Table::StatusPage => put!(status_pages, id),
-        // Only validated here. See `read_page_details`.
-        Table::PageDetails => drop(read_record::<(StatusPageId, PageDetails)>(value)?),
+        Table::PageDetails => {
+            let (page, details) = read_record(value)?;
+            state.page_details.insert(page, details);
+        }
         Table::Post => {
             let (page, post) = status_page::post(value).map_err(|e| unreadable("post", &e))?;
             state.posts.insert((page, post.number), post);
@@ -907,12 +802,22 @@ fn load_entry(
         Table::Link => state
             .accounts
             .apply(AccountChange::PutLink(read_record(value)?)),
-        // These are only validated here. See `read_table`.
-        Table::Removal => drop(read_record::<Removal>(value)?),
-        Table::Objective => drop(read_record::<Objective>(value)?),
-        Table::IncomingKey => drop(read_record::<IncomingKey>(value)?),
+        Table::Removal => state.removals.push(read_record(value)?),
+        Table::Objective => state.objectives.push(read_record(value)?),
+        Table::IncomingKey => state.incoming_keys.push(read_record(value)?),
         Table::Pending => {}
     }
+    Ok(())
+}
+
+fn load_warning(
+    state: &mut State,
+    kind: PartialFailure,
+    key: &[u8],
+    value: &[u8],
+) -> Result<(), StoreError> {
+    let (monitor, warning) = read_by_monitor(key, value)?;
+    state.partial_warnings.insert((monitor, kind), warning);
     Ok(())
 }
 

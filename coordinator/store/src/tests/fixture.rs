@@ -117,6 +117,13 @@ impl Fixture {
     pub(super) async fn state(&self) -> State {
         self.stores.state.load().await.unwrap()
     }
+
+    /// The state that a backup would contain.
+    pub(super) async fn exported(&self) -> State {
+        let entries = self.stores.state.export().await.unwrap();
+        let state = crate::record::state::read(entries.into_iter(), &Plain);
+        state.unwrap().unwrap()
+    }
 }
 
 pub(super) async fn opened(data: &DataDir) -> Result<Opened, OpenError> {

@@ -53,8 +53,13 @@ async fn main() -> anyhow::Result<()> {
         opened.stores.state.commit(chunk.to_vec()).await?;
     }
     let history = &opened.stores.history;
-    let monitors: Vec<&Monitor> = opened.state.monitors.values().collect();
-    let mut in_turn = monitors.iter().copied().cycle();
+    let monitors: Vec<Monitor> = opened
+        .state
+        .monitors
+        .values()
+        .map(|it| it.expand())
+        .collect();
+    let mut in_turn = monitors.iter().cycle();
     let (mut marks, mut incidents) = (Vec::new(), Vec::new());
     for ago in (1..=hours).rev() {
         let from = last - HOUR * ago;
@@ -72,7 +77,7 @@ async fn main() -> anyhow::Result<()> {
         for (index, monitor) in (0_u32..).zip(&monitors) {
             if (index + ago) % HOURS_A_WEEK == 0 {
                 mark(Marked::Unjudged(monitor.id), from - HOUR, HOUR);
-                failing.push(*monitor);
+                failing.push(monitor);
             }
         }
         if let Some(per_day) = per_day {
@@ -114,7 +119,7 @@ fn backdate(state: &State, time: Time) -> Vec<Change> {
         }
     };
     let mut changes = Vec::new();
-    for mut monitor in state.monitors.values().cloned() {
+    for mut monitor in state.monitors.values().map(|it| it.expand()) {
         monitor.created_at = time;
         changes.push(Change::PutMonitor(Box::new(monitor)));
     }

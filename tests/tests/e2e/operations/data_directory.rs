@@ -220,6 +220,17 @@ fn monitoring_continues_after_the_history_is_lost() {
 }
 
 #[test]
+fn objectives_are_loaded_when_a_missing_history_is_allowed() {
+    let mut up = Up::start(&Options::new());
+    let cli = up.cli();
+    cli.ok(&["objective", "add", "db", "--label=team=db", "--target=99"]);
+    up.stop();
+    fs::remove_dir_all(up.data().join("history")).unwrap();
+    up.start_again(&Options::new().args(&["--allow-missing-history"]));
+    assert_eq!(cli.rows(&["objective", "list"]).len(), 1);
+}
+
+#[test]
 fn monitoring_continues_after_recovering_a_state_that_is_older_than_the_history() {
     let mut up = Up::start(&Options::new());
     let (cli, target) = (up.cli(), Target::start());

@@ -7,7 +7,6 @@
 //! `format-36` from `eb842c0`, `format-37` from `cea7d0e` and `format-41` from `d1a0039`. `format-5` has
 //! agent tokens only, as a data directory and as a PostgreSQL dump. Nothing listens at the addresses in them.
 
-use std::collections::BTreeMap;
 use std::fmt::{Debug, Display};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -17,11 +16,10 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use vigilmon_common::heartbeat::Disruptions;
-use vigilmon_common::id::{Epoch, MonitorId};
+use vigilmon_common::id::Epoch;
 use vigilmon_common::incident::IncidentStatus;
 use vigilmon_common::time::Time;
-use vigilmon_common::warning::{DegradedWarning, PartialFailure};
+use vigilmon_common::warning::PartialFailure;
 use vigilmon_store::secret::SecretKey;
 use vigilmon_store::{DataDir, HistoryStore, ResultQuery, State};
 use vigilmon_tests::cli::{Cli, run_without_context};
@@ -86,29 +84,13 @@ pub(super) fn unpacked(format: impl Display) -> TempDir {
     folder
 }
 
-/// The parts of the store's `Loaded` that the tests read. The coordinator does not export that type.
-struct Loaded {
-    state: State,
-    partial_warnings: BTreeMap<(MonitorId, PartialFailure), DegradedWarning>,
-    disruptions: BTreeMap<MonitorId, Disruptions>,
-}
-
 /// Reads the state store without a coordinator, which would change it.
-fn load_state(directory: &TempDir) -> Loaded {
+fn load_state(directory: &TempDir) -> State {
     let path = directory.path().join("data");
     let data = DataDir::open(&path).unwrap();
     let key = Arc::new(SecretKey::open(&path).unwrap());
-    let (_, loaded) = background::wait_for(vigilmon_store::open::open_compact(
-        &data,
-        Epoch::default(),
-        key,
-    ))
-    .unwrap();
-    Loaded {
-        state: loaded.state,
-        partial_warnings: loaded.partial_warnings,
-        disruptions: loaded.disruptions,
-    }
+    let opened = background::wait_for(vigilmon_store::open(&data, Epoch::default(), key));
+    opened.unwrap().state
 }
 
 #[track_caller]
@@ -446,7 +428,7 @@ fn a_data_directory_of_format_29_keeps_its_warning_and_its_relapsed_incident() {
     let warning = &loaded.partial_warnings[&(balanced, PartialFailure::Intermittent)];
     assert_eq!(warning.told, [channel("hook")]);
     let before = &recorded["relapsed_incident"];
-    let incident = &loaded.state.incidents[&parse_id(&before["id"])];
+    let incident = &loaded.incidents[&parse_id(&before["id"])];
     assert_eq!(
         incident.scheduled.handoffs.skipped,
         [channel("first")].into()
@@ -504,7 +486,7 @@ fn a_data_directory_and_a_backup_of_format_33_keep_their_fallback_copy_and_undel
     let incident = parse_id(&named(&recorded["monitors"], "api")["incident"]);
     for directory in [unpacked(33), restored(33)] {
         let loaded = load_state(&directory);
-        let scheduled = &loaded.state.incidents[&incident].scheduled;
+        let scheduled = &loaded.incidents[&incident].scheduled;
         assert_eq!(
             scheduled.handoffs.copies,
             [(channel("standby"), channel("pager"))].into()
@@ -568,7 +550,7 @@ fn a_data_directory_and_a_backup_of_format_33_keep_their_excused_run() {
         let stored = &loaded.disruptions[&id];
         let downtime = stored.downtime.map(|it| (it.from, it.to));
         assert_eq!((downtime, stored.downtimes), (Some((from, to)), 1));
-        let run = &loaded.state.heartbeat_durables[&id].runs[0];
+        let run = &loaded.heartbeat_durables[&id].runs[0];
         assert_eq!((run.end_may_be_lost, run.spared), (true, to.since(started)));
     }
 }
@@ -718,7 +700,7 @@ fn a_data_directory_and_a_backup_of_format_36_keep_their_revocation_warning() {
     let shop = parse_id(&named(&recorded["monitors"], "shop")["id"]);
     let revoked_at = parse_time(&recorded["revocation"]["revoked_at"]);
     for directory in [unpacked(36), restored(36)] {
-        let warned = &load_state(&directory).state.durables[&shop].warned;
+        let warned = &load_state(&directory).durables[&shop].warned;
         assert!(warned.has_told(revoked_at, Duration::ZERO), "{warned:?}");
     }
 }

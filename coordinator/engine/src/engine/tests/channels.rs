@@ -283,6 +283,6 @@ async fn leaders_and_standbys_use_one_idempotency_key_for_a_store_outage() {
     let second = first.restart(secs(60)).await;
     assert_eq!(key(&second.engine.outage_routing()), expected);
     let context = &second.engine.context;
-    let loaded = context.stores.state.load_compact().await.unwrap();
+    let loaded = context.stores.state.load().await.unwrap();
     assert_eq!(key(&stored_routing(&loaded, "", &context.clock)), expected);
 }

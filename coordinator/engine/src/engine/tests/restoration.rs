@@ -338,10 +338,7 @@ async fn a_large_change_loses_its_versions_but_never_its_own_removal_records() {
     assert!((limit - 2000..=limit).contains(&removals_size(&acme)));
 
     acme.remove_project(by(), true).await.unwrap();
-    assert_eq!(
-        fixture.stores.state.load_compact().await.unwrap().removals,
-        []
-    );
+    assert_eq!(fixture.stores.state.load().await.unwrap().removals, []);
     fixture.stop().await;
 }
 
@@ -396,14 +393,7 @@ async fn a_month_of_churn_stays_within_the_limits_in_a_long_run() {
             .count(),
         30 * per_day
     );
-    let stored = fixture
-        .stores
-        .state
-        .load_compact()
-        .await
-        .unwrap()
-        .removals
-        .len();
+    let stored = fixture.stores.state.load().await.unwrap().removals.len();
     assert_eq!(
         stored,
         30 * per_day + acme.project.directory.read().removals().iter().count()

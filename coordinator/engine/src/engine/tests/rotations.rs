@@ -331,7 +331,7 @@ async fn an_override_survives_a_restart_and_protects_its_channel_until_it_ends()
         .await
         .unwrap();
     assert!(fixture.engine.directory.read().overrides().is_empty());
-    let stored = fixture.stores.state.load_compact().await.unwrap();
+    let stored = fixture.stores.state.load().await.unwrap();
     assert!(stored.overrides.is_empty());
     fixture.stop().await;
 }

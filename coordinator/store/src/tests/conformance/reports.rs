@@ -5,7 +5,6 @@ use vigilmon_common::report::{ChannelReport, Frequency, ReportDraft};
 
 use super::on_every_engine;
 use crate::Change;
-use crate::record::state::read_reports;
 use crate::tests::fixture::Fixture;
 
 on_every_engine! {
@@ -30,8 +29,7 @@ async fn a_report_is_kept_until_it_or_its_channel_is_removed(fixture: &mut Fixtu
     let removals = vec![Change::RemoveReport(ids[1]), Change::RemoveChannel(ids[2])];
     fixture.stores.state.commit(removals).await.unwrap();
     fixture.reopen().await;
-    let loaded = fixture.stores.state.load_compact().await.unwrap();
+    let loaded = fixture.stores.state.load().await.unwrap();
     assert_eq!(loaded.reports, [(ids[0], report)].into());
-    let exported = fixture.stores.state.export().await.unwrap();
-    assert_eq!(read_reports(&exported).unwrap(), loaded.reports);
+    assert_eq!(fixture.exported().await.reports, loaded.reports);
 }

@@ -9,7 +9,6 @@ use vigilmon_common::time::Time;
 
 use super::on_every_engine;
 use crate::Change;
-use crate::record::state::{read_overrides, read_shift_notices};
 use crate::tests::fixture::Fixture;
 use crate::tests::samples::{self, channel_id};
 
@@ -59,10 +58,9 @@ async fn overrides_are_kept_until_they_or_their_rotation_are_removed(fixture: &m
     ];
     fixture.stores.state.commit(removals).await.unwrap();
     fixture.reopen().await;
-    let loaded = fixture.stores.state.load_compact().await.unwrap();
+    let loaded = fixture.stores.state.load().await.unwrap();
     assert_eq!(loaded.overrides, [(ids[0], overrides)].into());
-    let exported = fixture.stores.state.export().await.unwrap();
-    assert_eq!(read_overrides(&exported).unwrap(), loaded.overrides);
+    assert_eq!(fixture.exported().await.overrides, loaded.overrides);
 }
 
 async fn shift_notices_are_kept_until_they_or_their_rotation_are_removed(fixture: &mut Fixture) {
@@ -82,9 +80,8 @@ async fn shift_notices_are_kept_until_they_or_their_rotation_are_removed(fixture
     ];
     fixture.stores.state.commit(changes).await.unwrap();
     fixture.reopen().await;
-    let loaded = fixture.stores.state.load_compact().await.unwrap();
+    let loaded = fixture.stores.state.load().await.unwrap();
     let expected = [(ids[0], notices), (ids[1], ShiftNotices::default())].into();
     assert_eq!(loaded.shift_notices, expected);
-    let exported = fixture.stores.state.export().await.unwrap();
-    assert_eq!(read_shift_notices(&exported).unwrap(), expected);
+    assert_eq!(fixture.exported().await.shift_notices, expected);
 }

@@ -89,8 +89,14 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
     fixture.stores.state.commit(puts).await.unwrap();
     fixture.reopen().await;
     let state = fixture.state().await;
-    assert_eq!(state.monitors[&samples::monitor_id(1)], samples::monitor(1));
-    assert_eq!(state.monitors[&samples::monitor_id(2)], samples::monitor(2));
+    assert_eq!(
+        state.monitors[&samples::monitor_id(1)].expand(),
+        samples::monitor(1)
+    );
+    assert_eq!(
+        state.monitors[&samples::monitor_id(2)].expand(),
+        samples::monitor(2)
+    );
     let durable = samples::durable(1, Some(incident.clone()));
     assert_eq!(state.durables[&samples::monitor_id(1)], durable);
     assert_eq!(state.incidents[&incident.id], incident);
@@ -104,8 +110,7 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
     assert!(state.maintenance.values().eq([&revision, &identity]));
     let page = samples::status_page(1);
     assert_eq!(state.status_pages[&page.id], page);
-    let loaded = fixture.stores.state.load_compact().await.unwrap();
-    assert_eq!(loaded.page_details[&page.id], details);
+    assert_eq!(state.page_details[&page.id], details);
     assert_eq!(state.posts[&(page.id, 2)], samples::post(2));
     assert_eq!(
         state.regions[&samples::region(1)],
@@ -141,8 +146,7 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
     assert!(state.durables.is_empty() && state.incidents.is_empty() && state.rows.is_empty());
     assert!(state.channels.is_empty() && state.routes.is_empty() && state.regions.is_empty());
     assert!(state.silences.is_empty() && state.status_pages.is_empty());
-    let loaded = fixture.stores.state.load_compact().await.unwrap();
-    assert!(loaded.page_details.is_empty());
+    assert!(state.page_details.is_empty());
     assert!(state.maintenance.values().eq([&identity]));
     assert_eq!(
         state.posts.len(),

@@ -6,7 +6,6 @@ use vigilmon_common::id::ProjectId;
 use vigilmon_common::time::Time;
 
 use super::on_every_engine;
-use crate::record::state::read_removals;
 use crate::tests::fixture::Fixture;
 use crate::undo::{
     Action, ChangeId, ChangeQuery, ChangeRecord, ChangeRetention, ChangedObject, EncodedVersion,
@@ -39,11 +38,10 @@ async fn a_removal_record_is_kept_until_it_is_deleted(fixture: &mut Fixture) {
         .unwrap();
     fixture.reopen().await;
     assert_eq!(
-        fixture.stores.state.load_compact().await.unwrap().removals,
+        fixture.stores.state.load().await.unwrap().removals,
         [record(2)]
     );
-    let exported = fixture.stores.state.export().await.unwrap();
-    assert_eq!(read_removals(&exported).unwrap(), [record(2)]);
+    assert_eq!(fixture.exported().await.removals, [record(2)]);
 }
 
 /// A change of a little more than 2,000 bytes, in the second `id`.

@@ -7,7 +7,6 @@ use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 
 use super::on_every_engine;
 use crate::Change;
-use crate::record::state::read_partial_warnings;
 use crate::tests::fixture::Fixture;
 use crate::tests::samples::{channel_id, monitor_id};
 
@@ -34,11 +33,10 @@ async fn a_warning_is_kept_until_it_or_its_monitor_is_removed(fixture: &mut Fixt
         fixture.stores.state.commit(removals).await.unwrap();
     }
     fixture.reopen().await;
-    let loaded = fixture.stores.state.load_compact().await.unwrap();
+    let loaded = fixture.stores.state.load().await.unwrap();
     let expected = PartialFailure::ALL
         .map(|kind| ((ids[0], kind), warning.clone()))
         .into();
     assert_eq!(loaded.partial_warnings, expected);
-    let exported = fixture.stores.state.export().await.unwrap();
-    assert_eq!(read_partial_warnings(&exported).unwrap(), expected);
+    assert_eq!(fixture.exported().await.partial_warnings, expected);
 }

@@ -15,7 +15,7 @@ async fn set_notify_shifts(fixture: &Fixture, notify_shifts: Option<bool>) {
 }
 
 async fn has_record(fixture: &Fixture) -> bool {
-    let stored = fixture.stores.state.load_compact().await.unwrap();
+    let stored = fixture.stores.state.load().await.unwrap();
     let records = stored.shift_notices;
     assert_eq!(&records, fixture.engine.directory.read().shift_notices());
     !records.is_empty()
