@@ -173,11 +173,7 @@ impl Checker {
 }
 
 impl Probe for Checker {
-    async fn check(&self, spec: &CheckSpec, timeout: Duration) -> Checked {
-        self.check_in(&RunContext::default(), spec, timeout).await
-    }
-
-    async fn check_in(&self, context: &RunContext, spec: &CheckSpec, timeout: Duration) -> Checked {
+    async fn check(&self, context: &RunContext, spec: &CheckSpec, timeout: Duration) -> Checked {
         let restricted = self.restricted_for(spec);
         let checker = restricted.as_deref().unwrap_or(self);
         let checked = match &spec.kind {

@@ -135,17 +135,12 @@ impl RunContext {
 pub trait Probe: Send + Sync + 'static {
     /// Runs one check. It must finish within `timeout`, including redirects. The timeout is part of
     /// the check's definition, and the outcome reports the phase that timed out.
-    fn check(&self, spec: &CheckSpec, timeout: Duration) -> impl Future<Output = Checked> + Send;
-
-    /// Like [`Self::check`]. The runner calls this one.
-    fn check_in(
+    fn check(
         &self,
-        _context: &RunContext,
+        context: &RunContext,
         spec: &CheckSpec,
         timeout: Duration,
-    ) -> impl Future<Output = Checked> + Send {
-        self.check(spec, timeout)
-    }
+    ) -> impl Future<Output = Checked> + Send;
 
     /// Connects to every address of the servers that a check in `context` reached.
     fn check_addresses(

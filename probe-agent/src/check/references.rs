@@ -333,13 +333,9 @@ fn reply_of(failed: &Outcome) -> Reply {
 }
 
 impl Probe for WithReferences {
-    async fn check(&self, spec: &CheckSpec, timeout: Duration) -> Checked {
-        self.check_in(&RunContext::default(), spec, timeout).await
-    }
-
-    async fn check_in(&self, context: &RunContext, spec: &CheckSpec, timeout: Duration) -> Checked {
+    async fn check(&self, context: &RunContext, spec: &CheckSpec, timeout: Duration) -> Checked {
         let watch = Stopwatch::start();
-        let mut checked = self.checker.check_in(context, spec, timeout).await;
+        let mut checked = self.checker.check(context, spec, timeout).await;
         let mut paths = Path::unanswered(&checked);
         // The references test the system resolver, which such a check does not use.
         paths.retain(|path| *path != Path::Dns || !spec.kind.has_custom_resolver());

@@ -104,7 +104,7 @@ impl<P: Probe> Runner<P> {
         let check = async move {
             let started = clock.now();
             let (checked, time) = {
-                let check = pin!(probe.check_in(&context, &spec, timeout));
+                let check = pin!(probe.check(&context, &spec, timeout));
                 load.measure(&clock, check).await
             };
             let took = clock.monotonic().saturating_sub(started.monotonic);

@@ -17,7 +17,7 @@ use vigilmon_proto::v1::agent_message::Message;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::supervisor::Supervisor;
 
-use crate::probe::{Checked, Probe};
+use crate::probe::{Checked, Probe, RunContext};
 use crate::{Agent, Coordinators, Options};
 
 use super::fake::{Fake, TOKEN, WAIT_TIMEOUT};
@@ -26,7 +26,7 @@ use super::fake::{Fake, TOKEN, WAIT_TIMEOUT};
 struct Scripted;
 
 impl Probe for Scripted {
-    async fn check(&self, spec: &CheckSpec, _timeout: Duration) -> Checked {
+    async fn check(&self, _context: &RunContext, spec: &CheckSpec, _timeout: Duration) -> Checked {
         match spec.kind.host() {
             "down.example" => {
                 let reason = Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable");

@@ -8,7 +8,6 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::secure::{authority, config, identity, serve_tls};
 use super::support::*;
-use crate::probe::Probe;
 
 fn backend(address: SocketAddr) -> HttpDraft {
     HttpDraft {
@@ -47,7 +46,7 @@ async fn the_backend_certificate_is_verified_against_the_url_hostname() {
     let (address, _) = serve_tls(config(identity(&root, "shop.example", |_| {}), &[]));
     let check = async |url| {
         checker
-            .check(&spec(url, backend(address)), TEST_TIMEOUT)
+            .check_once(&spec(url, backend(address)), TEST_TIMEOUT)
             .await
     };
     let checked = check("https://shop.example/").await;
@@ -83,7 +82,7 @@ async fn a_backend_that_the_policy_denies_is_never_connected_to() {
     let (address, requests) = serve_response(ok(""));
     let checker = checker_of(AddressPolicy::default(), Vec::new());
     let spec = spec("http://shop.example/", backend(address));
-    let checked = checker.check(&spec, TEST_TIMEOUT).await;
+    let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
     assert_eq!(inconclusive(&checked).0, ReasonCode::AddressDenied);
     assert!(checked.observation.unwrap().hint.contains("--allow-net"));
     assert!(requests.try_recv().is_err());

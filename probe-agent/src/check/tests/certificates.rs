@@ -17,7 +17,6 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::secure::{Issuer, authority, check_tls, config, identity, insecure, serve_tls};
 use super::support::*;
-use crate::probe::Probe;
 
 /// A self-signed server certificate with the CA flag set, as `openssl req -x509` creates.
 fn self_signed(name: &str, change: impl FnOnce(&mut CertificateParams)) -> Issuer {
@@ -101,7 +100,7 @@ async fn the_minimum_validity_applies_to_the_final_response_even_without_verific
     let checker = checker();
     let check = async |url: String| {
         checker
-            .check(&spec(&url, draft.clone()), TEST_TIMEOUT)
+            .check_once(&spec(&url, draft.clone()), TEST_TIMEOUT)
             .await
     };
 

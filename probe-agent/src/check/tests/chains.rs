@@ -16,7 +16,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use super::secure::{Issuer, check_tls, identity, serve_tls};
 use super::support::*;
 use crate::check::Checker;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 type Identity = (CertificateDer<'static>, PrivateKeyDer<'static>);
 
@@ -342,7 +342,7 @@ impl Verified {
 
     async fn check_with(&self, host: &str, server: SocketAddr, http: HttpDraft) -> Checked {
         let spec = spec(&format!("https://{host}:{}/", server.port()), http);
-        self.checker.check(&spec, TEST_TIMEOUT).await
+        self.checker.check_once(&spec, TEST_TIMEOUT).await
     }
 }
 

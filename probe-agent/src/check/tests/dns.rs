@@ -17,7 +17,7 @@ use vigilmon_model::schedule::CheckSpec;
 use super::support::{TEST_TIMEOUT, checker, checker_of, down, inconclusive};
 use crate::check::Checker;
 use crate::check::transport::resolve::tests::resolver_of;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 /// The transport on which a query arrived.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -112,7 +112,7 @@ fn draft_for(server: SocketAddr) -> DnsDraft {
 
 async fn run_check(server: SocketAddr) -> Checked {
     checker()
-        .check(&spec(draft_for(server), TEST_TIMEOUT), TEST_TIMEOUT)
+        .check_once(&spec(draft_for(server), TEST_TIMEOUT), TEST_TIMEOUT)
         .await
 }
 
@@ -147,7 +147,7 @@ async fn a_truncated_response_is_fetched_over_tcp() {
         ..draft_for(server)
     };
     let checked = checker()
-        .check(&spec(draft, TEST_TIMEOUT), TEST_TIMEOUT)
+        .check_once(&spec(draft, TEST_TIMEOUT), TEST_TIMEOUT)
         .await;
     assert_eq!(checked.outcome, Outcome::Up);
     assert!(checked.phases.connect.is_some(), "{checked:?}");
@@ -231,13 +231,13 @@ async fn a_timeout_is_down_for_a_specified_server_and_inconclusive_for_the_syste
     const TIMEOUT: Duration = Duration::from_millis(300);
     let silent = || name_server(|_, _| vec![]);
     let specified = checker()
-        .check(&spec(draft_for(silent()), TIMEOUT), TIMEOUT)
+        .check_once(&spec(draft_for(silent()), TIMEOUT), TIMEOUT)
         .await;
     assert_eq!(down(&specified).0, ReasonCode::Timeout);
 
     let checker = with_system_server(silent(), AddressPolicy::local());
     let system = checker
-        .check(&spec(DnsDraft::default(), TIMEOUT), TIMEOUT)
+        .check_once(&spec(DnsDraft::default(), TIMEOUT), TIMEOUT)
         .await;
     let (code, text) = inconclusive(&system);
     assert_eq!(code, ReasonCode::AgentResolver);
@@ -267,12 +267,12 @@ async fn the_address_policy_applies_only_to_a_specified_server() {
     });
     let checker = with_system_server(server, AddressPolicy::default());
     let specified = checker
-        .check(&spec(draft_for(server), TEST_TIMEOUT), TEST_TIMEOUT)
+        .check_once(&spec(draft_for(server), TEST_TIMEOUT), TEST_TIMEOUT)
         .await;
     assert_eq!(inconclusive(&specified).0, ReasonCode::AddressDenied);
     assert_eq!(*queries.lock().unwrap(), 0);
     let system = checker
-        .check(&spec(DnsDraft::default(), TEST_TIMEOUT), TEST_TIMEOUT)
+        .check_once(&spec(DnsDraft::default(), TEST_TIMEOUT), TEST_TIMEOUT)
         .await;
     assert_eq!(system.outcome, Outcome::Up);
     assert_eq!(*queries.lock().unwrap(), 1);
@@ -334,7 +334,7 @@ async fn a_cname_without_the_requested_record_is_reported() {
         ..draft_for(aliasing(ResponseCode::NoError, one))
     };
     let checked = checker()
-        .check(&spec(as_hinted, TEST_TIMEOUT), TEST_TIMEOUT)
+        .check_once(&spec(as_hinted, TEST_TIMEOUT), TEST_TIMEOUT)
         .await;
     assert_eq!(checked.outcome, Outcome::Up);
 }
@@ -390,7 +390,7 @@ async fn servfail_for_every_name_is_inconclusive_only_from_the_system_resolver()
         };
         let checker = with_system_server(server, AddressPolicy::local());
         checker
-            .check(&spec(draft, TEST_TIMEOUT), TEST_TIMEOUT)
+            .check_once(&spec(draft, TEST_TIMEOUT), TEST_TIMEOUT)
             .await
     };
     let (broken, working) = (
@@ -423,7 +423,7 @@ async fn an_inverted_check_is_inconclusive_for_servfail_and_up_for_other_codes()
             ..draft_for(server)
         };
         let spec = spec(draft, TEST_TIMEOUT);
-        let checked = checker().check(&spec, TEST_TIMEOUT).await;
+        let checked = checker().check_once(&spec, TEST_TIMEOUT).await;
         let outcome = checked.inverted(&spec.kind).outcome;
         let verdict = (outcome == Outcome::Up, outcome.is_conclusive());
         assert_eq!(verdict, (is_up, is_up), "{code}: {outcome:?}");
@@ -451,7 +451,7 @@ async fn the_hostname_of_a_server_is_resolved_like_that_of_any_target() {
         };
         let checker = with_system_server(resolver, policy);
         checker
-            .check(&spec(draft, TEST_TIMEOUT), TEST_TIMEOUT)
+            .check_once(&spec(draft, TEST_TIMEOUT), TEST_TIMEOUT)
             .await
     };
     let found = check("ns.test", AddressPolicy::local()).await;
@@ -481,7 +481,7 @@ async fn a_silent_domain_is_down_only_if_the_system_resolver_resolves_the_root()
             ..DnsDraft::default()
         };
         let checker = with_system_server(server, AddressPolicy::local());
-        checker.check(&spec(draft, TIMEOUT), TIMEOUT).await
+        checker.check_once(&spec(draft, TIMEOUT), TIMEOUT).await
     };
     let (working, broken, closing) = tokio::join!(
         check(ResponseCode::NoError, "udp"),
@@ -508,7 +508,7 @@ async fn a_refusal_of_the_system_resolver_is_inconclusive_unless_it_is_expected(
             ..DnsDraft::default()
         };
         checker
-            .check(&spec(draft, TEST_TIMEOUT), TEST_TIMEOUT)
+            .check_once(&spec(draft, TEST_TIMEOUT), TEST_TIMEOUT)
             .await
     };
     for rcode in ["NOERROR", "NXDOMAIN"] {

@@ -22,7 +22,7 @@ use super::support::{
 };
 use crate::check::Checker;
 use crate::check::protocols::domain::Rdap;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 const FUTURE: &str = "2199-01-01T00:00:00Z";
 
@@ -80,7 +80,7 @@ fn with_bootstrap(server: &Server) -> Checker {
 /// Repeats a check until its result satisfies a condition.
 async fn check_until(checker: &Checker, spec: &CheckSpec, is_done: fn(&Checked) -> bool) {
     let poll = async {
-        while !is_done(&checker.check(spec, TEST_TIMEOUT).await) {
+        while !is_done(&checker.check_once(spec, TEST_TIMEOUT).await) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
@@ -91,8 +91,8 @@ async fn check_until(checker: &Checker, spec: &CheckSpec, is_done: fn(&Checked) 
 async fn concurrent_and_repeated_checks_share_one_request() {
     let server = Server::start(|_| domain_object(FUTURE));
     let (checker, spec) = (checker(), spec_at(server.address));
-    let mut results = join_all((0..8).map(|_| checker.check(&spec, TEST_TIMEOUT))).await;
-    results.push(checker.check(&spec, TEST_TIMEOUT).await);
+    let mut results = join_all((0..8).map(|_| checker.check_once(&spec, TEST_TIMEOUT))).await;
+    results.push(checker.check_once(&spec, TEST_TIMEOUT).await);
     let expiry = Expiry::of_domain(Time::parse_rfc3339(FUTURE).unwrap());
     for checked in results {
         assert_eq!(checked.outcome, Outcome::Up);
@@ -132,7 +132,7 @@ async fn the_bootstrap_registry_is_requested_once_and_redirects_are_followed() {
     let checker = with_bootstrap(&bootstrap);
     let check = async |name| {
         checker
-            .check(&spec_of(draft(name, None)), TEST_TIMEOUT)
+            .check_once(&spec_of(draft(name, None)), TEST_TIMEOUT)
             .await
     };
     assert_eq!(check("bücher.com").await.outcome, Outcome::Up);
@@ -156,7 +156,7 @@ async fn a_failed_bootstrap_request_is_not_repeated_for_each_domain() {
     let checker = with_bootstrap(&bootstrap);
     for name in ["example.com", "example.org"] {
         let checked = checker
-            .check(&spec_of(draft(name, None)), TEST_TIMEOUT)
+            .check_once(&spec_of(draft(name, None)), TEST_TIMEOUT)
             .await;
         assert_eq!(
             inconclusive(&checked).1,
@@ -172,7 +172,7 @@ async fn a_request_that_reached_no_server_is_repeated_by_the_next_check() {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let (checker, spec) = (checker(), spec_at(socket.local_addr().unwrap()));
-    let refused = checker.check(&spec, TEST_TIMEOUT).await;
+    let refused = checker.check_once(&spec, TEST_TIMEOUT).await;
     assert!(inconclusive(&refused).1.contains("refused"), "{refused:?}");
 
     let listener = socket.listen(1).unwrap().into_std().unwrap();
@@ -184,7 +184,7 @@ async fn a_request_that_reached_no_server_is_repeated_by_the_next_check() {
     });
     // The shortest interval of a monitor.
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let checked = checker.check(&spec, TEST_TIMEOUT).await;
+    let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
     assert_eq!(checked.outcome, Outcome::Up);
 }
 
@@ -203,7 +203,7 @@ async fn an_unresponsive_bootstrap_registry_leaves_time_for_a_known_rdap_server(
         ..checker()
     };
     let spec = spec_of(draft("example.com", None));
-    let checked = checker.check(&spec, Duration::from_secs(6)).await;
+    let checked = checker.check_once(&spec, Duration::from_secs(6)).await;
     assert_eq!(checked.outcome, Outcome::Up);
     assert!(silent.received().starts_with(b"GET"));
 }
@@ -217,7 +217,7 @@ async fn a_rate_limited_request_is_retried_when_the_server_allows_it() {
     });
     let (checker, spec) = (checker(), spec_at(server.address));
     assert_eq!(
-        inconclusive(&checker.check(&spec, TEST_TIMEOUT).await).0,
+        inconclusive(&checker.check_once(&spec, TEST_TIMEOUT).await).0,
         ReasonCode::DomainUnknown
     );
     check_until(&checker, &spec, |checked| checked.outcome == Outcome::Up).await;
@@ -231,13 +231,13 @@ async fn a_rate_limit_pauses_all_requests_to_that_server_only() {
     for n in 0..8 {
         let url = format!("http://{}/v{n}/", limited.address);
         let spec = spec_of(draft(&format!("shop-{n}.com"), Some(url)));
-        let checked = checker.check(&spec, TEST_TIMEOUT).await;
+        let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
         assert!(inconclusive(&checked).1.contains("HTTP 429"), "{checked:?}");
     }
     assert_eq!(limited.paths().len(), 1);
     let other = spec_at(Server::start(|_| domain_object(FUTURE)).address);
     assert_eq!(
-        checker.check(&other, TEST_TIMEOUT).await.outcome,
+        checker.check_once(&other, TEST_TIMEOUT).await.outcome,
         Outcome::Up
     );
 }
@@ -252,7 +252,7 @@ async fn a_cached_result_is_marked_whatever_its_outcome() {
         let server = Server::start(move |_| reply.clone());
         let (checker, spec) = (checker(), spec_at(server.address));
         for is_cached in [false, true] {
-            let checked = checker.check(&spec, TEST_TIMEOUT).await;
+            let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
             let hint = checked.observation.unwrap_or_default().hint;
             assert_eq!(hint.contains("was cached at"), is_cached, "{hint}");
             assert_eq!(hint.contains("queried next at"), is_cached, "{hint}");
@@ -272,12 +272,12 @@ async fn public_only_checks_obey_the_address_policy_and_have_their_own_cache() {
     for _ in 0..2 {
         for spec in [&restricted(&trusted), &through_bootstrap] {
             assert_eq!(
-                inconclusive(&checker.check(spec, TEST_TIMEOUT).await).0,
+                inconclusive(&checker.check_once(spec, TEST_TIMEOUT).await).0,
                 ReasonCode::AddressDenied
             );
         }
         assert_eq!(
-            checker.check(&trusted, TEST_TIMEOUT).await.outcome,
+            checker.check_once(&trusted, TEST_TIMEOUT).await.outcome,
             Outcome::Up
         );
     }
@@ -302,16 +302,16 @@ async fn an_unverified_response_is_not_shared_with_monitors_that_verify() {
     });
     let (checker, verifying) = (checker(), spec_of(verifying));
     assert_eq!(
-        checker.check(&insecure, TEST_TIMEOUT).await.outcome,
+        checker.check_once(&insecure, TEST_TIMEOUT).await.outcome,
         Outcome::Up
     );
-    let rejected = checker.check(&verifying, TEST_TIMEOUT).await;
+    let rejected = checker.check_once(&verifying, TEST_TIMEOUT).await;
     assert_eq!(inconclusive(&rejected).0, ReasonCode::DomainUnknown);
     assert!(
         inconclusive(&rejected).1.contains("certificate"),
         "{rejected:?}"
     );
-    let verified = trusting.check(&verifying, TEST_TIMEOUT).await;
+    let verified = trusting.check_once(&verifying, TEST_TIMEOUT).await;
     assert!(verified.certificate.unwrap().is_domain());
 }
 
@@ -333,7 +333,7 @@ async fn garbage_endless_and_stalled_responses_are_inconclusive() {
         (endless, TEST_TIMEOUT, "too large"),
         (stalled.address, Duration::from_millis(300), "timeout"),
     ] {
-        let checked = checker().check(&spec_at(server), timeout).await;
+        let checked = checker().check_once(&spec_at(server), timeout).await;
         let (code, text) = inconclusive(&checked);
         assert_eq!(code, ReasonCode::DomainUnknown, "{text}");
         assert!(text.contains(expected), "{text}");

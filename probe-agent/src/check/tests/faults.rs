@@ -8,7 +8,7 @@ use vigilmon_runtime::clock::Stopwatch;
 
 use super::support::*;
 use crate::check::{Checker, TimeLimits};
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 async fn check_within(url: &str, timeout: Duration) -> (Checked, Duration) {
     check_for(url, HttpDraft::default(), timeout).await
@@ -17,7 +17,7 @@ async fn check_within(url: &str, timeout: Duration) -> (Checked, Duration) {
 async fn check_for(url: &str, http: HttpDraft, timeout: Duration) -> (Checked, Duration) {
     let (checker, spec) = (checker(), spec(url, http));
     let watch = Stopwatch::start();
-    let checked = checker.check(&spec, timeout).await;
+    let checked = checker.check_once(&spec, timeout).await;
     (checked, watch.elapsed())
 }
 
@@ -255,7 +255,7 @@ async fn a_check_is_inconclusive_if_the_agent_stalled() {
             ..checker()
         };
         let spec = spec(&format!("http://{address}/"), HttpDraft::default());
-        let (checked, ()) = tokio::join!(checker.check(&spec, timeout), pause);
+        let (checked, ()) = tokio::join!(checker.check_once(&spec, timeout), pause);
         let Outcome::Inconclusive(reason) = checked.outcome else {
             panic!("{checked:?}");
         };

@@ -14,7 +14,7 @@ use vigilmon_model::monitor::GrpcDraft;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 async fn run_check(address: SocketAddr, service: &str, timeout: Duration) -> Checked {
     let draft = GrpcDraft {
@@ -22,7 +22,7 @@ async fn run_check(address: SocketAddr, service: &str, timeout: Duration) -> Che
         service: Some(service.to_owned()),
         ..GrpcDraft::default()
     };
-    checker().check(&spec_of(draft), timeout).await
+    checker().check_once(&spec_of(draft), timeout).await
 }
 
 /// Serves the routes until `servers` is dropped.
@@ -127,7 +127,7 @@ async fn an_inverted_check_is_up_by_the_status_and_not_by_the_message() {
             address: Some(address.to_string()),
             ..GrpcDraft::default()
         });
-        let checked = checker().check(&spec, TEST_TIMEOUT).await;
+        let checked = checker().check_once(&spec, TEST_TIMEOUT).await;
         let outcome = checked.inverted(&spec.kind).outcome;
         let verdict = (outcome == Outcome::Up, outcome.is_down());
         assert_eq!(verdict, (is_up, !is_up), "{status} {message}: {outcome:?}");
@@ -250,7 +250,7 @@ async fn tls_to_a_plain_server_hints_at_the_flag() {
         over_tls: Some(true),
         ..GrpcDraft::default()
     };
-    let checked = checker().check(&spec_of(draft), TEST_TIMEOUT).await;
+    let checked = checker().check_once(&spec_of(draft), TEST_TIMEOUT).await;
     assert_eq!(down(&checked).0, ReasonCode::TlsHandshake);
     let hint = checked.observation.unwrap().hint;
     assert_eq!(hint, "if the server does not use TLS, set --over-tls=false");

@@ -7,7 +7,6 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock::Stopwatch;
 
 use super::support::*;
-use crate::probe::Probe;
 
 fn redirect_to(location: &str) -> Vec<u8> {
     response("302 Found", &[&format!("location: {location}")], b"moved")
@@ -54,7 +53,7 @@ async fn a_redirect_without_a_length_is_not_read_to_its_end() {
     checker.limits.drain_timeout = TEST_TIMEOUT / 2;
     let spec = spec(&format!("http://{address}/"), HttpDraft::default());
     assert_eq!(
-        checker.check(&spec, TEST_TIMEOUT).await.outcome,
+        checker.check_once(&spec, TEST_TIMEOUT).await.outcome,
         Outcome::Up
     );
     let waited = ends.recv().unwrap();
@@ -208,7 +207,7 @@ async fn a_redirect_to_a_denied_address_is_not_followed() {
     let checker = checker_of(policy, Vec::new());
     let check = async |address| {
         let spec = spec(&format!("http://{address}/"), HttpDraft::default());
-        checker.check(&spec, TEST_TIMEOUT).await
+        checker.check_once(&spec, TEST_TIMEOUT).await
     };
     assert_eq!(check(outer).await.outcome, Outcome::Up);
     assert!(requests.recv().is_ok());

@@ -9,7 +9,6 @@ use vigilmon_model::monitor::HttpDraft;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
-use crate::probe::Probe;
 
 async fn assert_up(response: impl Into<Vec<u8>>) {
     let response = response.into();
@@ -101,7 +100,7 @@ async fn a_server_may_respond_before_it_reads_the_request() {
     // Whether the response precedes the request is a race.
     for _ in 0..50 {
         assert_eq!(
-            checker.check(&spec, TEST_TIMEOUT).await.outcome,
+            checker.check_once(&spec, TEST_TIMEOUT).await.outcome,
             Outcome::Up
         );
     }
@@ -195,7 +194,7 @@ async fn a_timeout_within_the_headers_does_not_claim_that_nothing_arrived() {
         let _ = stream.read_to_end(&mut Vec::new());
     });
     let spec = spec(&format!("http://{address}/"), HttpDraft::default());
-    let checked = checker().check(&spec, Duration::from_secs(2)).await;
+    let checked = checker().check_once(&spec, Duration::from_secs(2)).await;
     assert_eq!(
         down(&checked).1,
         "timeout after 2s reading the response headers"

@@ -16,7 +16,7 @@ use super::multistep::{spec_with, step};
 use super::support::*;
 use crate::check::Checker;
 use crate::check::transport::resolve::tests::resolver_of;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 /// The only allowed address. It stands for a public one.
 const SITE: Ipv4Addr = Ipv4Addr::new(127, 9, 0, 1);
@@ -49,7 +49,7 @@ async fn run(spec: &CheckSpec) -> Checked {
         resolver: resolver_of(resolver, TEST_TIMEOUT).into(),
         ..checker_of(policy, Vec::new())
     };
-    checker.check(spec, TEST_TIMEOUT).await
+    checker.check_once(spec, TEST_TIMEOUT).await
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::scripted::*;
 use super::support::*;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 fn draft(protocol: MailProtocol, address: SocketAddr, starttls: bool) -> MailDraft {
     MailDraft {
@@ -39,7 +39,7 @@ async fn converse(
         peer.line();
     });
     let spec = spec_of(draft(protocol, server.address, starttls));
-    let checked = checker().check(&spec, TEST_TIMEOUT).await;
+    let checked = checker().check_once(&spec, TEST_TIMEOUT).await;
     (checked, String::from_utf8(server.received()).unwrap())
 }
 
@@ -89,7 +89,7 @@ async fn starttls_ignores_injected_bytes_and_quits_over_tls() {
             peer.line();
         });
         let spec = spec_of(draft(protocol, server.address, true));
-        let checked = checker.check(&spec, TEST_TIMEOUT).await;
+        let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
         assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
         assert!(checked.certificate.is_some(), "{checked:?}");
         assert_eq!(server.received(), commands.as_bytes());
@@ -115,7 +115,7 @@ async fn an_error_after_the_upgrade_is_down() {
             peer.send(error);
         });
         let spec = spec_of(draft(protocol, server.address, true));
-        let checked = checker.check(&spec, TEST_TIMEOUT).await;
+        let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
         let (code, text) = down(&checked);
         assert_eq!(code, ReasonCode::MailReply, "{text}");
         assert!(text.contains(error.trim()), "{text}");
@@ -146,7 +146,7 @@ async fn nothing_is_sent_before_the_greeting_is_complete() {
         peer.drain();
     });
     let spec = spec_of(draft(Smtp, server.address, false));
-    let checked = checker().check(&spec, STALL_TIMEOUT).await;
+    let checked = checker().check_once(&spec, STALL_TIMEOUT).await;
     let reason = "timeout after 700ms waiting for an SMTP greeting";
     assert_eq!(down(&checked), (ReasonCode::Timeout, reason));
     assert_eq!(server.received(), b"");
@@ -219,7 +219,7 @@ async fn the_hint_for_a_timeout_depends_on_the_port() {
             },
             ..draft(Smtp, silent.address, true)
         });
-        let hint = hint(checker().check(&spec, STALL_TIMEOUT).await);
+        let hint = hint(checker().check_once(&spec, STALL_TIMEOUT).await);
         assert!(hint.contains(expected), "{hint}");
     }
 }
@@ -236,7 +236,7 @@ async fn endless_valid_lines_end_at_the_read_limit() {
             while std::io::Write::write_all(peer, line.repeat(500).as_bytes()).is_ok() {}
         });
         let spec = spec_of(draft(protocol, server.address, false));
-        let checked = checker().check(&spec, TEST_TIMEOUT).await;
+        let checked = checker().check_once(&spec, TEST_TIMEOUT).await;
         let (code, text) = down(&checked);
         assert!(
             code == ReasonCode::MailReply && text.contains("64 KiB"),

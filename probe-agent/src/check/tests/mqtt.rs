@@ -9,7 +9,7 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, assert_survives_broken_servers, scripted};
 use super::support::{TEST_TIMEOUT, checker, down, spec_of};
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 const ACCEPTED: &[u8] = b"\x20\x02\0\0";
 const GRANTED: &[u8] = b"\x90\x03\0\x01\0";
@@ -40,7 +40,7 @@ fn accept(peer: &mut Peer) {
 async fn check(script: impl Fn(&mut Peer) + Send + Sync + 'static) -> Checked {
     let server = scripted(script);
     checker()
-        .check(&monitor(server.address), TEST_TIMEOUT)
+        .check_once(&monitor(server.address), TEST_TIMEOUT)
         .await
 }
 
@@ -63,7 +63,7 @@ async fn each_check_has_its_own_client_id_and_disconnects() {
     let mut sessions = Vec::new();
     for _ in 0..2 {
         assert_eq!(
-            checker.check(&spec, TEST_TIMEOUT).await.outcome,
+            checker.check_once(&spec, TEST_TIMEOUT).await.outcome,
             Outcome::Up
         );
         sessions.push(server.received());
@@ -144,7 +144,7 @@ async fn check_wildcard(script: impl Fn(&mut Peer) + Send + Sync + 'static) -> C
         expect: Some("on".to_owned()),
         ..MqttDraft::default()
     });
-    checker().check(&spec, TEST_TIMEOUT).await
+    checker().check_once(&spec, TEST_TIMEOUT).await
 }
 
 #[tokio::test]
@@ -179,7 +179,7 @@ async fn a_dropped_connection_gets_a_hint_to_use_the_other_scheme() {
             url: Some(format!("{scheme}://{}", server.address)),
             ..MqttDraft::default()
         });
-        let checked = checker().check(&spec, TEST_TIMEOUT).await;
+        let checked = checker().check_once(&spec, TEST_TIMEOUT).await;
         let hint = checked.observation.unwrap().hint;
         assert!(hint.contains(other), "{hint}");
     }

@@ -12,7 +12,7 @@ use vigilmon_model::schedule::CheckSpec;
 use super::secure::{authority, config, identity, serve_tls};
 use super::support::*;
 use crate::check::protocols::multistep::time_limit;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 const PASSWORD: &str = "canary p&ss\"word";
 
@@ -56,7 +56,7 @@ fn spec_at(address: SocketAddr, steps: Vec<StepDraft>) -> CheckSpec {
 
 async fn run(address: SocketAddr, steps: Vec<StepDraft>) -> Checked {
     checker()
-        .check(&spec_at(address, steps), TEST_TIMEOUT)
+        .check_once(&spec_at(address, steps), TEST_TIMEOUT)
         .await
 }
 
@@ -84,7 +84,7 @@ async fn steps_share_cookies_and_captures_but_runs_do_not() {
     let steps = vec![capturing("/login", "id", "json $.id"), step("/x/{{id}}")];
     let (checker, spec) = (checker(), spec_at(address, steps));
     for _ in 0..2 {
-        let checked = checker.check(&spec, TEST_TIMEOUT).await;
+        let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
         assert_eq!(
             (&checked.outcome, outcomes(&checked)),
             (&Outcome::Up, vec!["up", "up"])
@@ -113,7 +113,7 @@ async fn both_check_types_share_a_cookie_between_subdomains() {
     let url = format!("http://www.shop.localhost:{}/site", address.port());
     assert_eq!(check(&url, HttpDraft::default()).await.outcome, Outcome::Up);
     let spec = spec_with(&url, vec![step("/site")], OptionsDraft::default());
-    let checked = checker().check(&spec, TEST_TIMEOUT).await;
+    let checked = checker().check_once(&spec, TEST_TIMEOUT).await;
     assert_eq!(checked.outcome, Outcome::Up);
 }
 
@@ -213,7 +213,7 @@ async fn a_missing_capture_fails_like_an_assertion_also_when_inverted() {
     let (address, _) = serve_response(ok(&"maintenance ".repeat(10_000)));
     let steps = vec![capturing("/", "csrf", "regex value=(.+)"), step("/")];
     let spec = spec_at(address, steps);
-    let checked = checker().check(&spec, TEST_TIMEOUT).await;
+    let checked = checker().check_once(&spec, TEST_TIMEOUT).await;
     let (code, text) = down(&checked);
     assert_eq!(code, ReasonCode::HttpCapture);
     assert!(
@@ -237,7 +237,7 @@ async fn an_always_step_has_time_left_after_a_timeout() {
     let silent = format!("http://{}/", silent.local_addr().unwrap());
     let (address, requests) = serve_response(ok(""));
     let spec = spec_at(address, vec![step(&silent), always("/last")]);
-    let checked = checker().check(&spec, Duration::from_secs(5)).await;
+    let checked = checker().check_once(&spec, Duration::from_secs(5)).await;
     let (code, text) = down(&checked);
     assert_eq!(code, ReasonCode::Timeout);
     assert!(text.starts_with("step 1: timeout after 4s "), "{text}");
@@ -267,7 +267,7 @@ async fn latency_limits_and_phases_cover_the_whole_run() {
         ..OptionsDraft::default()
     };
     let spec = spec_with(&format!("http://{address}"), vec![step("/"); 3], options);
-    let checked = checker().check(&spec, TEST_TIMEOUT).await;
+    let checked = checker().check_once(&spec, TEST_TIMEOUT).await;
     assert_eq!(checked.outcome.kind(), OutcomeKind::Degraded);
     assert_eq!(outcomes(&checked), ["up"; 3]);
     assert!(checked.phases.first_byte.unwrap() >= 3 * DELAY);
@@ -363,7 +363,7 @@ async fn connect_to_applies_only_to_the_base_also_after_a_redirect() {
     let steps = vec![step(&format!("http://{login}/"))];
     let spec = spec_with("http://shop.test", steps, options);
     assert_eq!(
-        checker().check(&spec, TEST_TIMEOUT).await.outcome,
+        checker().check_once(&spec, TEST_TIMEOUT).await.outcome,
         Outcome::Up
     );
     assert_eq!(path(&next(&requests)), "/back");
@@ -383,7 +383,7 @@ async fn the_certificate_of_every_step_counts() {
     options.own.authorities = Some(root.pem());
     let spec = spec_with(&base, vec![step(&earlier), step("/")], options);
     let expiry = checker()
-        .check(&spec, TEST_TIMEOUT)
+        .check_once(&spec, TEST_TIMEOUT)
         .await
         .certificate
         .unwrap();
@@ -410,7 +410,7 @@ async fn an_expiring_certificate_fails_its_own_step() {
     options.own.authorities = Some(root.pem());
     let base = format!("https://localhost:{}/", address.port());
     let spec = spec_with(&base, vec![step("/"), step("/")], options);
-    let checked = checker().check(&spec, TEST_TIMEOUT).await;
+    let checked = checker().check_once(&spec, TEST_TIMEOUT).await;
     assert_eq!(down(&checked).0, ReasonCode::TlsMinValidity);
     assert_eq!(outcomes(&checked), ["down", "skipped"]);
 }

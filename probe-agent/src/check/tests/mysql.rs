@@ -13,7 +13,7 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, assert_survives_broken_servers, scripted, tls_for_localhost};
 use super::support::{TEST_TIMEOUT, checker, down, spec_of};
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 const NONCE: &[u8; 20] = b"0123456789abcdefghij";
 const SWITCH_NONCE: &[u8; 20] = b"ABCDEFGHIJ9876543210";
@@ -30,7 +30,7 @@ pub(super) fn spec(address: SocketAddr, ssl_mode: &str) -> CheckSpec {
 
 async fn check(address: SocketAddr, ssl_mode: &str) -> Checked {
     checker()
-        .check(&spec(address, ssl_mode), TEST_TIMEOUT)
+        .check_once(&spec(address, ssl_mode), TEST_TIMEOUT)
         .await
 }
 
@@ -130,7 +130,7 @@ async fn full_authentication_sends_the_password_over_tls() {
         server.finish(password == b"hunter2\0");
     });
     let spec = spec(server.address, "VERIFY_IDENTITY");
-    let checked = checker.check(&spec, TEST_TIMEOUT).await;
+    let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
     assert_eq!(checked.outcome, Outcome::Up);
     assert!(checked.certificate.is_some());
 }

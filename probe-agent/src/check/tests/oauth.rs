@@ -16,7 +16,6 @@ use super::support::{
     TEST_TIMEOUT, checker, down, header_of, inconclusive, ok, response, serve_response, serve_with,
     spec,
 };
-use crate::probe::Probe;
 
 fn monitor(target: SocketAddr, endpoint: SocketAddr) -> CheckSpec {
     let http = HttpDraft {
@@ -69,7 +68,10 @@ async fn a_token_is_reused_only_by_its_own_monitor_and_until_it_expires() {
     let lifetime = Duration::from_millis(20);
     let expiring = monitor(target, endpoint(lifetime.as_secs_f64()));
     for spec in [&first, &first, &twin, &first, &expiring, &expiring] {
-        assert_eq!(checker.check(spec, TEST_TIMEOUT).await.outcome, Outcome::Up);
+        assert_eq!(
+            checker.check_once(spec, TEST_TIMEOUT).await.outcome,
+            Outcome::Up
+        );
         tokio::time::sleep(lifetime).await;
     }
     assert_eq!(tokens(&requests, 6), "1 1 2 1 1 2");
@@ -80,7 +82,7 @@ async fn a_lasting_403_does_not_request_a_token_for_every_check() {
     let (target, requests) = target(&["200 OK", "403 No", "403 No", "403 No"]);
     let (spec, checker) = (monitor(target, endpoint(3600.0)), checker());
     for is_down in [false, true, true, false] {
-        let outcome = checker.check(&spec, TEST_TIMEOUT).await.outcome;
+        let outcome = checker.check_once(&spec, TEST_TIMEOUT).await.outcome;
         assert_eq!(outcome.is_down(), is_down);
     }
     assert_eq!(tokens(&requests, 5), "1 1 2 2 2");
@@ -91,7 +93,7 @@ async fn an_intermittent_403_replaces_the_token_once_and_is_then_reported() {
     let (target, requests) = target(&["200 OK", "403 No", "200 OK", "403 No"]);
     let (spec, checker) = (monitor(target, endpoint(3600.0)), checker());
     for is_down in [false, false, true, false] {
-        let outcome = checker.check(&spec, TEST_TIMEOUT).await.outcome;
+        let outcome = checker.check_once(&spec, TEST_TIMEOUT).await.outcome;
         assert_eq!(outcome.is_down(), is_down);
     }
     assert_eq!(tokens(&requests, 5), "1 1 2 2 2");
@@ -109,7 +111,7 @@ async fn a_token_that_gets_a_403_is_used_until_it_can_be_replaced() {
     let (target, requests) = target(&["200 OK", "403 No", "200 OK", "403 No"]);
     let (spec, checker) = (monitor(target, endpoint), checker());
     for code in [None, Some(ReasonCode::HttpStatus), None, None] {
-        let outcome = checker.check(&spec, TEST_TIMEOUT).await.outcome;
+        let outcome = checker.check_once(&spec, TEST_TIMEOUT).await.outcome;
         assert_eq!(outcome.reason().map(|it| it.code), code);
     }
     assert_eq!(tokens(&requests, 5), "1 1 1 1 3");
@@ -122,7 +124,7 @@ async fn a_cached_token_that_is_rejected_is_replaced_within_the_check() {
         let (spec, checker) = (monitor(target, endpoint(3600.0)), checker());
         for _ in 0..3 {
             assert_eq!(
-                checker.check(&spec, TEST_TIMEOUT).await.outcome,
+                checker.check_once(&spec, TEST_TIMEOUT).await.outcome,
                 Outcome::Up
             );
         }
@@ -135,11 +137,11 @@ async fn a_new_token_that_gets_a_401_is_not_retried_or_shown() {
     let (target, requests) = target(&["200 OK", "401 No", "401 No", "401 No", "403 No"]);
     let (spec, checker) = (monitor(target, endpoint(3600.0)), checker());
     assert_eq!(
-        checker.check(&spec, TEST_TIMEOUT).await.outcome,
+        checker.check_once(&spec, TEST_TIMEOUT).await.outcome,
         Outcome::Up
     );
     for status in ["401", "401", "403"] {
-        let checked = checker.check(&spec, TEST_TIMEOUT).await;
+        let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
         let (code, text) = down(&checked);
         assert!(code == ReasonCode::HttpStatus && text.contains(status));
         let shown = format!("{checked:?}");
@@ -157,14 +159,14 @@ async fn neither_the_token_nor_the_client_secret_follows_a_redirect() {
     let location = format!("location: http://{elsewhere}/");
     let (redirect, _) = serve_response(response("307 Temporary Redirect", &[&location], b""));
     let checked = checker()
-        .check(&monitor(elsewhere, redirect), TEST_TIMEOUT)
+        .check_once(&monitor(elsewhere, redirect), TEST_TIMEOUT)
         .await;
     let text = "the OAuth2 token endpoint returned 307";
     assert_eq!(down(&checked), (ReasonCode::OauthToken, text));
 
     let spec = monitor(redirect, endpoint(3600.0));
     assert_eq!(
-        checker().check(&spec, TEST_TIMEOUT).await.outcome,
+        checker().check_once(&spec, TEST_TIMEOUT).await.outcome,
         Outcome::Up
     );
     let request = requests.recv_timeout(TEST_TIMEOUT).unwrap();
@@ -190,7 +192,7 @@ async fn errors_of_the_token_endpoint_are_quoted_without_secrets() {
     for (status, body, expected) in cases {
         let (endpoint, _) = serve_response(response(status, &[], body.as_bytes()));
         let checked = checker()
-            .check(&monitor(endpoint, endpoint), TEST_TIMEOUT)
+            .check_once(&monitor(endpoint, endpoint), TEST_TIMEOUT)
             .await;
         let text = format!("the OAuth2 token endpoint returned {expected}");
         assert_eq!(down(&checked), (ReasonCode::OauthToken, text.as_str()));
@@ -207,7 +209,7 @@ async fn the_token_request_is_not_part_of_the_latency() {
     });
     let (spec, checker) = (monitor(target(&[]).0, slow), checker());
     let watch = Stopwatch::start();
-    let checked = checker.check(&spec, TEST_TIMEOUT).await;
+    let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
     assert_eq!(checked.outcome, Outcome::Up);
     assert!(checked.took.unwrap() + DELAY <= watch.elapsed());
 }
@@ -219,7 +221,7 @@ async fn the_token_endpoint_obeys_the_address_policy() {
         public_only: true,
         ..monitor(endpoint, endpoint)
     };
-    let checked = checker().check(&spec, TEST_TIMEOUT).await;
+    let checked = checker().check_once(&spec, TEST_TIMEOUT).await;
     let (code, text) = inconclusive(&checked);
     assert_eq!(code, ReasonCode::AddressDenied);
     assert!(

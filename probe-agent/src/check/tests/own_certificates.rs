@@ -11,7 +11,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::secure::{Issuer, authority, config, identity, serve_tls};
 use super::support::*;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 /// A server configuration that requires a client certificate issued by `clients`.
 fn serving_clients_of(clients: &Issuer, root: &Issuer) -> ServerConfig {
@@ -45,8 +45,8 @@ async fn check(port: u16, own: OwnCertificatesDraft) -> Checked {
     let url = format!("https://localhost:{port}/");
     let spec = spec(&url, http);
     // The second check reuses the certificates that the first one parsed.
-    let first = checker.check(&spec, TEST_TIMEOUT).await;
-    let second = checker.check(&spec, TEST_TIMEOUT).await;
+    let first = checker.check_once(&spec, TEST_TIMEOUT).await;
+    let second = checker.check_once(&spec, TEST_TIMEOUT).await;
     assert_eq!(first.outcome, second.outcome);
     second
 }
@@ -107,7 +107,7 @@ async fn a_redirect_to_another_host_keeps_the_ca_and_drops_the_client_certificat
             ..HttpDraft::default()
         };
         let url = format!("http://{host}:{}/", from.port());
-        let checked = checker().check(&spec(&url, http), TEST_TIMEOUT).await;
+        let checked = checker().check_once(&spec(&url, http), TEST_TIMEOUT).await;
         assert_eq!(checked.outcome == Outcome::Up, is_up, "{host}: {checked:?}");
     }
 }

@@ -5,7 +5,6 @@ use vigilmon_model::monitor::HttpDraft;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
-use crate::probe::Probe;
 
 #[tokio::test]
 async fn an_expected_response_is_up_with_phase_timings() {
@@ -156,7 +155,7 @@ async fn a_denied_address_is_never_connected_to() {
     for host in ["127.0.0.1", "localhost", "[::ffff:127.0.0.1]"] {
         let url = format!("http://{host}:{}/", address.port());
         let checked = checker
-            .check(&spec(&url, HttpDraft::default()), TEST_TIMEOUT)
+            .check_once(&spec(&url, HttpDraft::default()), TEST_TIMEOUT)
             .await;
         let (code, text) = inconclusive(&checked);
         assert_eq!(code, ReasonCode::AddressDenied, "{host}");

@@ -9,7 +9,7 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, assert_survives_broken_servers, scripted};
 use super::support::{TEST_TIMEOUT, checker, down, spec_of};
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 pub(super) fn spec(address: SocketAddr, ssl_mode: &str) -> CheckSpec {
     spec_of(SqlDraft {
@@ -22,7 +22,7 @@ pub(super) fn spec(address: SocketAddr, ssl_mode: &str) -> CheckSpec {
 
 async fn check(address: SocketAddr, ssl_mode: &str) -> Checked {
     checker()
-        .check(&spec(address, ssl_mode), TEST_TIMEOUT)
+        .check_once(&spec(address, ssl_mode), TEST_TIMEOUT)
         .await
 }
 
@@ -103,7 +103,7 @@ async fn the_transaction_of_a_custom_query_ends_before_the_connection() {
         ..SqlDraft::default()
     });
     assert_eq!(
-        checker().check(&spec, TEST_TIMEOUT).await.outcome,
+        checker().check_once(&spec, TEST_TIMEOUT).await.outcome,
         Outcome::Up
     );
     let end = [message(b'Q', b"ROLLBACK\0"), message(b'X', b"")].concat();

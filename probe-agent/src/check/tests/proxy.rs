@@ -9,7 +9,7 @@ use vigilmon_model::monitor::HttpDraft;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 const SHORT_TIMEOUT: Duration = Duration::from_millis(300);
 /// Base64 of `ann:hunter2`.
@@ -20,7 +20,7 @@ async fn through(scheme: &str, proxy: SocketAddr, url: &str, timeout: Duration) 
         proxy: Some(format!("{scheme}://ann:hunter2@{proxy}").into()),
         ..HttpDraft::default()
     };
-    checker().check(&spec(url, http), timeout).await
+    checker().check_once(&spec(url, http), timeout).await
 }
 
 fn drain(mut stream: TcpStream) {
@@ -227,7 +227,7 @@ async fn the_address_policy_applies_to_a_literal_address_in_a_redirect() {
     let policy = AddressPolicy::new(vec!["127.0.0.1/32".parse().unwrap()]);
     let checker = checker_of(policy, Vec::new());
     let checked = checker
-        .check(&spec("http://shop.test/", http), TEST_TIMEOUT)
+        .check_once(&spec("http://shop.test/", http), TEST_TIMEOUT)
         .await;
     assert_eq!(down(&checked).0, ReasonCode::HttpRedirects);
     let request = requests.recv().unwrap();

@@ -15,7 +15,6 @@ use super::multistep;
 use super::support::{TEST_TIMEOUT, checker, inconclusive, spec, spec_of};
 use crate::check::Checker;
 use crate::check::transport::resolve::tests::resolver_of;
-use crate::probe::Probe;
 
 #[tokio::test]
 async fn no_check_type_reaches_a_loopback_address_or_the_agents_resolver() {
@@ -119,7 +118,7 @@ async fn no_check_type_reaches_a_loopback_address_or_the_agents_resolver() {
             public_only: true,
             ..spec
         };
-        let checked = checker.check(&spec, TEST_TIMEOUT).await;
+        let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
         assert_eq!(
             inconclusive(&checked).0,
             ReasonCode::AddressDenied,

@@ -8,7 +8,6 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{assert_survives_broken_servers, scripted};
 use super::support::{TEST_TIMEOUT, checker, down, spec_of};
-use crate::probe::Probe;
 
 pub(super) fn spec(address: SocketAddr) -> CheckSpec {
     spec_of(RedisDraft {
@@ -23,7 +22,9 @@ async fn a_loading_server_is_down_and_the_check_ends_with_quit() {
         peer.send("+OK\r\n+OK\r\n-LOADING Redis is loading the dataset in memory\r\n");
         peer.drain();
     });
-    let checked = checker().check(&spec(server.address), TEST_TIMEOUT).await;
+    let checked = checker()
+        .check_once(&spec(server.address), TEST_TIMEOUT)
+        .await;
     let text = "PING failed: `LOADING Redis is loading the dataset in memory`";
     assert_eq!(down(&checked), (ReasonCode::RedisReply, text));
     let commands = "*2\r\n$4\r\nAUTH\r\n$7\r\nhunter2\r\n*2\r\n$6\r\nSELECT\r\n$1\r\n2\r\n\
@@ -38,7 +39,9 @@ async fn an_echoed_password_is_masked() {
             peer.send(format!("-ERR unknown command {echo}\r\n"));
             peer.drain();
         });
-        let checked = checker().check(&spec(server.address), TEST_TIMEOUT).await;
+        let checked = checker()
+            .check_once(&spec(server.address), TEST_TIMEOUT)
+            .await;
         assert!(down(&checked).1.contains("unknown command"), "{checked:?}");
         assert!(!format!("{checked:?}").contains("hunte"), "{checked:?}");
     }
@@ -50,7 +53,9 @@ async fn a_proxy_that_disconnects_after_cluster_info_is_up() {
         peer.send("+OK\r\n+OK\r\n+PONG\r\n");
         while !["INFO", ""].contains(&peer.line().as_str()) {}
     });
-    let checked = checker().check(&spec(server.address), TEST_TIMEOUT).await;
+    let checked = checker()
+        .check_once(&spec(server.address), TEST_TIMEOUT)
+        .await;
     assert_eq!(checked.outcome, Outcome::Up);
 }
 
@@ -60,7 +65,9 @@ async fn a_proxy_that_ignores_cluster_info_is_up() {
         peer.send("+OK\r\n+OK\r\n+PONG\r\n");
         peer.drain();
     });
-    let checked = checker().check(&spec(server.address), TEST_TIMEOUT).await;
+    let checked = checker()
+        .check_once(&spec(server.address), TEST_TIMEOUT)
+        .await;
     assert_eq!(checked.outcome, Outcome::Up);
 }
 

@@ -12,7 +12,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::dns::{self, QueryTransport, name_server};
 use super::support::*;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 fn zone(question: &Message) -> Vec<u8> {
     let query = &question.queries[0];
@@ -43,7 +43,7 @@ async fn connect(host: &str, port: u16, resolver: String, timeout: Duration) -> 
         },
         ..TcpDraft::default()
     });
-    checker().check(&spec, timeout).await
+    checker().check_once(&spec, timeout).await
 }
 
 #[tokio::test]
@@ -128,7 +128,7 @@ async fn the_address_policy_applies_to_the_results() {
     );
     let policy = AddressPolicy::new(vec!["127.0.0.1/32".parse().unwrap()]);
     let checker = checker_of(policy, Vec::new());
-    let checked = checker.check(&spec(&url, http), TEST_TIMEOUT).await;
+    let checked = checker.check_once(&spec(&url, http), TEST_TIMEOUT).await;
     let (code, text) = inconclusive(&checked);
     assert_eq!(code, ReasonCode::AddressDenied);
     assert!(text.starts_with("127.0.0.2 "), "{text}");

@@ -15,7 +15,6 @@ use super::secure::{authority, config, identity, serve_tls};
 use super::support::*;
 use crate::check::protocols::http::fetch;
 use crate::check::{Checker, Downloader};
-use crate::probe::Probe;
 
 /// A check of a server whose certificate has its list at `repository`, and a checker that trusts it.
 fn listed_at(repository: SocketAddr) -> (CheckSpec, Checker, [Downloader; 2]) {
@@ -48,13 +47,13 @@ async fn a_download_ends_at_its_limits() {
         let (spec, checker, [mut downloader, _]) = listed_at(repository);
         downloader.list_max = 1000;
         assert_eq!(
-            checker.check(&spec, TEST_TIMEOUT).await.outcome,
+            checker.check_once(&spec, TEST_TIMEOUT).await.outcome,
             Outcome::Up
         );
         let error = downloader.download_next().await.unwrap().unwrap_err();
         assert!(error.contains(expected), "{error}");
         assert_eq!(
-            checker.check(&spec, TEST_TIMEOUT).await.outcome,
+            checker.check_once(&spec, TEST_TIMEOUT).await.outcome,
             Outcome::Up
         );
         assert_eq!(downloader.download_next().await, None);

@@ -54,7 +54,7 @@ async fn run(directory: &TempDir, spec: &CheckSpec, timeout: Duration) -> Checke
     let scripts = Arc::new(Scripts::new(directory.path().to_owned(), region));
     let checker = checker().with_scripts(Some(scripts.clone()));
     assert!(checker.capabilities().contains(&script::CAPABILITY));
-    let checked = checker.check(spec, timeout).await;
+    let checked = checker.check_once(spec, timeout).await;
     scripts.shut_down().await;
     checked
 }
@@ -190,7 +190,7 @@ async fn an_interpreter_that_fails_before_the_script_runs_is_inconclusive() {
 #[tokio::test]
 async fn scripts_run_only_if_enabled_and_for_trusted_projects() {
     assert!(!checker().capabilities().contains(&script::CAPABILITY));
-    let disabled = checker().check(&spec(), TEST_TIMEOUT).await;
+    let disabled = checker().check_once(&spec(), TEST_TIMEOUT).await;
     assert_eq!(inconclusive(&disabled).0, ReasonCode::ScriptUnavailable);
 
     let untrusted = CheckSpec {

@@ -16,7 +16,6 @@ use vigilmon_model::schedule::CheckSpec;
 use super::secure::{authority, config, identity};
 use super::support::{TEST_TIMEOUT, checker, checker_of, down, serve};
 use crate::check::Checker;
-use crate::probe::Probe;
 
 /// The timeout of a check that is expected to time out.
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_millis(700);
@@ -186,9 +185,11 @@ pub(super) async fn assert_survives_broken_servers(
                     TEST_TIMEOUT
                 };
                 let spec = spec_for(server.address);
-                let checked =
-                    tokio::time::timeout(timeout + TEST_TIMEOUT, checker.check(&spec, timeout))
-                        .await;
+                let checked = tokio::time::timeout(
+                    timeout + TEST_TIMEOUT,
+                    checker.check_once(&spec, timeout),
+                )
+                .await;
                 let checked =
                     checked.unwrap_or_else(|_| panic!("a server that {name} blocks the check"));
                 let (code, text) = down(&checked);

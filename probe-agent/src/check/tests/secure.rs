@@ -13,7 +13,7 @@ use vigilmon_model::monitor::HttpDraft;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 pub(super) type Issuer = CertifiedIssuer<'static, KeyPair>;
 
@@ -83,7 +83,7 @@ pub(super) fn serve_tls(config: ServerConfig) -> (SocketAddr, Arc<Mutex<Vec<bool
 pub(super) async fn check_tls(address: SocketAddr, root: &Issuer, http: HttpDraft) -> Checked {
     let checker = checker_of(AddressPolicy::local(), vec![root.der().clone()]);
     let url = format!("https://localhost:{}/", address.port());
-    checker.check(&spec(&url, http), TEST_TIMEOUT).await
+    checker.check_once(&spec(&url, http), TEST_TIMEOUT).await
 }
 
 pub(super) fn insecure() -> HttpDraft {
@@ -105,7 +105,7 @@ async fn a_trusted_certificate_is_up_with_every_phase_and_a_full_handshake_each_
             contains: list(&["secured"]),
             ..HttpDraft::default()
         };
-        let checked = checker.check(&spec(&url, http), TEST_TIMEOUT).await;
+        let checked = checker.check_once(&spec(&url, http), TEST_TIMEOUT).await;
         assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
         let p = checked.phases;
         let all = [p.dns, p.connect, p.tls, p.first_byte, p.transfer];
@@ -284,7 +284,7 @@ async fn nothing_of_an_http_2_check_outlives_its_timeout() {
         &format!("https://localhost:{}/", address.port()),
         HttpDraft::default(),
     );
-    let checked = checker.check(&spec, Duration::from_secs(2)).await;
+    let checked = checker.check_once(&spec, Duration::from_secs(2)).await;
     assert_eq!(down(&checked).0, ReasonCode::Timeout, "{checked:?}");
     let ended = tokio::task::spawn_blocking(move || ended.recv_timeout(TEST_TIMEOUT));
     assert_eq!(ended.await.unwrap(), Ok(()));

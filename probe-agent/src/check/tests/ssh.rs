@@ -6,7 +6,6 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::*;
 use super::support::*;
-use crate::probe::Probe;
 
 fn expecting(address: SocketAddr, expect: &str) -> CheckSpec {
     spec_of(SshDraft {
@@ -24,12 +23,12 @@ async fn earlier_lines_are_skipped_and_not_searched() {
         peer.drain();
     });
     let checked = checker()
-        .check(&expecting(server.address, "OpenSSH"), TEST_TIMEOUT)
+        .check_once(&expecting(server.address, "OpenSSH"), TEST_TIMEOUT)
         .await;
     assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
     assert!(server.received().starts_with(b"SSH-2.0-Vigilmon_"));
     let checked = checker()
-        .check(&expecting(server.address, "Authorized"), TEST_TIMEOUT)
+        .check_once(&expecting(server.address, "Authorized"), TEST_TIMEOUT)
         .await;
     let reason = "`Authorized` not found in the identification; received `SSH-2.0-OpenSSH_9.2`";
     assert_eq!(down(&checked), (ReasonCode::ReplyMismatch, reason));
@@ -42,7 +41,7 @@ async fn text_without_an_identification_is_quoted() {
         peer.send("Exceeded MaxStartups\r\n");
     });
     let checked = checker()
-        .check(&expecting(server.address, ""), TEST_TIMEOUT)
+        .check_once(&expecting(server.address, ""), TEST_TIMEOUT)
         .await;
     let reason = r"expected an SSH identification string, received `Exceeded MaxStartups\r\n`";
     assert_eq!(down(&checked), (ReasonCode::SshHandshake, reason));
@@ -55,7 +54,7 @@ async fn a_disconnect_after_the_identification_is_down() {
         peer.drain();
     });
     let spec = expecting(server.address, "");
-    let checked = checker().check(&spec, TEST_TIMEOUT).await;
+    let checked = checker().check_once(&spec, TEST_TIMEOUT).await;
     let reason = "the server disconnected: `busy`";
     assert_eq!(down(&checked), (ReasonCode::SshHandshake, reason));
 }

@@ -12,7 +12,7 @@ use vigilmon_model::schedule::CheckSpec;
 use super::multistep::{spec_with, step};
 use super::support::*;
 use crate::check::{Checker, TimeLimits};
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 /// Runs a check against a server that returns the status in the path, such as `/504`. The agent
 /// stalls while it waits for the first response.
@@ -39,7 +39,7 @@ async fn stalled(spec: impl FnOnce(SocketAddr) -> CheckSpec) -> Checked {
         ..checker()
     };
     let spec = spec(address);
-    tokio::join!(checker.check(&spec, TEST_TIMEOUT), stall).0
+    tokio::join!(checker.check_once(&spec, TEST_TIMEOUT), stall).0
 }
 
 fn steps(address: SocketAddr, paths: &[&str]) -> CheckSpec {

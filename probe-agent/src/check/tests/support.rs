@@ -12,7 +12,18 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_model::schedule::CheckSpec;
 
 use crate::check::{Checker, Options, TimeLimits};
-use crate::probe::{Checked, Probe};
+use crate::probe::{Checked, Probe, RunContext};
+
+impl Checker {
+    /// Runs a check in the context of a scheduled run.
+    pub(in crate::check) async fn check_once(
+        &self,
+        spec: &CheckSpec,
+        timeout: Duration,
+    ) -> Checked {
+        self.check(&RunContext::default(), spec, timeout).await
+    }
+}
 
 /// Passes each connection to `handle`, sequentially, until the test process exits.
 pub(in crate::check) fn serve(handle: impl Fn(TcpStream) + Send + 'static) -> SocketAddr {
@@ -140,7 +151,7 @@ pub(in crate::check) fn checker_of(
 pub(in crate::check) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(in crate::check) async fn check(url: &str, http: HttpDraft) -> Checked {
-    checker().check(&spec(url, http), TEST_TIMEOUT).await
+    checker().check_once(&spec(url, http), TEST_TIMEOUT).await
 }
 
 pub(in crate::check) async fn get(address: SocketAddr) -> Checked {

@@ -11,7 +11,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use super::scripted::assert_survives_broken_servers;
 use super::secure::{authority, config, identity};
 use super::support::*;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 /// Long enough for a local server to respond, and short enough to let it expire in a test.
 const SHORT_TIMEOUT: Duration = Duration::from_millis(700);
@@ -27,7 +27,7 @@ fn expecting(address: SocketAddr, send: &str, expect: &str) -> TcpDraft {
 }
 
 async fn run_check(draft: TcpDraft, timeout: Duration) -> Checked {
-    checker().check(&spec_of(draft), timeout).await
+    checker().check_once(&spec_of(draft), timeout).await
 }
 
 #[tokio::test]
@@ -132,7 +132,7 @@ async fn a_closed_port_is_refused_and_a_denied_address_is_never_contacted() {
 
     let spec = spec_of(expecting(closed, "", ""));
     let strict = checker_of(AddressPolicy::default(), Vec::new());
-    let checked = strict.check(&spec, TEST_TIMEOUT).await;
+    let checked = strict.check_once(&spec, TEST_TIMEOUT).await;
     assert_eq!(inconclusive(&checked).0, ReasonCode::AddressDenied);
 }
 
@@ -143,9 +143,9 @@ async fn the_line_ending_hint_appears_only_without_a_response() {
     });
     let spec = spec_of(expecting(silent, "PING", "+PONG"));
     let hints = |checked: Checked| checked.observation.unwrap().hint.contains("line ending");
-    assert!(hints(checker().check(&spec, SHORT_TIMEOUT).await));
+    assert!(hints(checker().check_once(&spec, SHORT_TIMEOUT).await));
     let strict = checker_of(AddressPolicy::default(), Vec::new());
-    assert!(!hints(strict.check(&spec, SHORT_TIMEOUT).await));
+    assert!(!hints(strict.check_once(&spec, SHORT_TIMEOUT).await));
 }
 
 #[tokio::test]
@@ -199,14 +199,14 @@ async fn over_tls_verifies_the_certificate_and_offers_no_http_alpn() {
     };
     let checker = checker_of(AddressPolicy::local(), vec![root.der().clone()]);
     for spec in [spec_of(imap), spec_of(tls.clone())] {
-        let checked = checker.check(&spec, TEST_TIMEOUT).await;
+        let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
         assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
         assert!(checked.phases.tls.is_some());
     }
-    let checked = checker.check(&spec_of(other_name), TEST_TIMEOUT).await;
+    let checked = checker.check_once(&spec_of(other_name), TEST_TIMEOUT).await;
     assert_eq!(down(&checked).0, ReasonCode::TlsWrongHost);
     let checked = super::support::checker()
-        .check(&spec_of(tls), TEST_TIMEOUT)
+        .check_once(&spec_of(tls), TEST_TIMEOUT)
         .await;
     assert_eq!(down(&checked).0, ReasonCode::TlsUntrusted);
 }
@@ -228,7 +228,7 @@ async fn a_tls_check_of_a_plaintext_port_fails() {
             address: Some(address.to_string()),
             ..TlsDraft::default()
         };
-        let checked = checker().check(&spec_of(draft), timeout).await;
+        let checked = checker().check_once(&spec_of(draft), timeout).await;
         assert_eq!(down(&checked).0, code, "{checked:?}");
     }
 }

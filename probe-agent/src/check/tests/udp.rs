@@ -6,7 +6,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::scripted::STALL_TIMEOUT;
 use super::support::*;
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 /// Ignores the first `lost` requests, and responds to the next one with `replies`.
 fn server(lost: usize, replies: Vec<Vec<u8>>) -> SocketAddr {
@@ -29,7 +29,7 @@ async fn run(address: SocketAddr, expect: &str, timeout: Duration) -> Checked {
         expect: Some(expect.to_owned()),
         ..UdpDraft::default()
     });
-    checker().check(&spec, timeout).await
+    checker().check_once(&spec, timeout).await
 }
 
 #[tokio::test]

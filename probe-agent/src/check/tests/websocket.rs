@@ -10,7 +10,7 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, STALL_TIMEOUT, assert_survives_broken_servers, scripted};
 use super::support::{TEST_TIMEOUT, checker, down, header_of, read_request, spec_of};
-use crate::probe::{Checked, Probe};
+use crate::probe::Checked;
 
 const UPGRADE: &str = "Upgrade: WebSocket\r\nConnection: keep-alive, upgrade\r\n";
 
@@ -39,7 +39,7 @@ async fn check(
 ) -> Checked {
     let server = scripted(script);
     checker()
-        .check(&monitor(server.address, expect), TEST_TIMEOUT)
+        .check_once(&monitor(server.address, expect), TEST_TIMEOUT)
         .await
 }
 
@@ -51,7 +51,7 @@ async fn a_message_that_arrives_with_the_upgrade_counts_and_the_check_closes_nor
     });
     let spec = monitor(server.address, Some("hello"));
     assert_eq!(
-        checker().check(&spec, TEST_TIMEOUT).await.outcome,
+        checker().check_once(&spec, TEST_TIMEOUT).await.outcome,
         Outcome::Up
     );
     let received = server.received();
@@ -169,7 +169,7 @@ async fn a_timeout_is_a_mismatch_only_after_a_message() {
         });
         let spec = monitor(server.address, Some("hello"));
         // Long enough for the message to arrive on a busy machine.
-        let checked = checker().check(&spec, 4 * STALL_TIMEOUT).await;
+        let checked = checker().check_once(&spec, 4 * STALL_TIMEOUT).await;
         assert_eq!(down(&checked).0, expected, "{checked:?}");
     }
 }

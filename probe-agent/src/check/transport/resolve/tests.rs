@@ -16,7 +16,6 @@ use vigilmon_runtime::clock;
 use super::*;
 use crate::check::Checker;
 use crate::check::tests::support;
-use crate::probe::Probe;
 
 /// The name server's reaction to a query.
 enum ScriptedReply {
@@ -380,7 +379,7 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
     for millis in [100, 1000, 3000, 5000, 10_000, 30_000] {
         let timeout = Duration::from_millis(millis);
         let started = clock::by_timers();
-        let checked = checker.check(&spec, timeout).await;
+        let checked = checker.check_once(&spec, timeout).await;
         let (code, text) = support::inconclusive(&checked);
         assert_eq!(code, ReasonCode::AgentResolver, "{timeout:?}");
         assert_eq!(
