@@ -53,8 +53,8 @@ mod uptime;
 
 pub use command::{Actor, Arrival, CommandError, Object, check_etag};
 pub use configuration::{
-    CompactConfiguration, CompactPlan, DesiredConfiguration, DesiredMonitors, MonitorOutline,
-    PlanExtras, Save, WantedChannel, WantedRegion,
+    Configuration, DesiredConfiguration, DesiredMonitors, MonitorOutline, Plan, PlanExtras, Save,
+    WantedChannel, WantedRegion,
 };
 pub use context::{NoopNotifier, Notifier};
 pub use directory::{

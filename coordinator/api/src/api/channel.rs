@@ -14,7 +14,7 @@ use vigilmon_common::report::{ReportSettings, Schedule, check_channel_type};
 use vigilmon_common::rotation::check_options;
 use vigilmon_common::time::Time;
 use vigilmon_engine::channels::{name, show_once};
-use vigilmon_engine::engine::CompactPlan;
+use vigilmon_engine::engine::Plan;
 use vigilmon_proto::convert::channel::{channel_to_wire, report_from_wire, report_to_wire};
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
@@ -81,7 +81,7 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
     let is_report_only = after_update.is_some_and(|it| it.only);
     let becomes_rotation = valid.kind.as_ref().is_some_and(ChannelKind::is_rotation);
     let has_shifts = stored.kind.is_rotation() || becomes_rotation;
-    let before = (is_report_only || has_shifts).then(|| Box::new(ctx.compact_configuration()));
+    let before = (is_report_only || has_shifts).then(|| Box::new(ctx.configuration()));
     // Afterward, they include what was sent with the new settings.
     let open = arrived_incidents(ctx, &stored, valid.kind.as_ref()).await;
     let channel = ctx
@@ -103,11 +103,7 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
 }
 
 /// Adds to the steps of a plan the warning that [`update`] returns for changed settings.
-pub(super) async fn warn_about_settings(
-    ctx: &Viewer,
-    steps: &mut [v1::ConfigStep],
-    plan: &CompactPlan,
-) {
+pub(super) async fn warn_about_settings(ctx: &Viewer, steps: &mut [v1::ConfigStep], plan: &Plan) {
     let mut lookups = Vec::new();
     for save in &plan.channels {
         if let Some(former) = &save.former {
@@ -166,7 +162,7 @@ pub async fn delete(
         Object::Channel,
         &request.r#ref,
     )?;
-    let configuration = ctx.compact_configuration();
+    let configuration = ctx.configuration();
     ctx.remove_channel(&stored.id.to_string()).await?;
     Ok(v1::DeleteChannelResponse {
         unheard: unrouted_since(ctx, &configuration),
@@ -189,7 +185,7 @@ fn to_wire(ctx: &Viewer, channel: &Channel) -> v1::Channel {
 }
 
 fn saved_to_wire(ctx: &Viewer, channel: &Channel, former: Option<&ReportSettings>) -> v1::Channel {
-    let configuration = ctx.compact_configuration();
+    let configuration = ctx.configuration();
     let mut warnings = configuration.report_warnings(channel.id, former);
     warnings.extend(configuration.calendar().unused_members_warning(channel.id));
     v1::Channel {

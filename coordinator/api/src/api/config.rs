@@ -26,8 +26,8 @@ use vigilmon_common::rotation::handoff_warning;
 use vigilmon_common::status_page::PasswordHash;
 use vigilmon_engine::channels::InputSource;
 use vigilmon_engine::engine::{
-    CompactConfiguration, CompactPlan, DesiredConfiguration, DesiredMonitors, MonitorOutline,
-    PlanExtras, WantedChannel, WantedRegion,
+    Configuration, DesiredConfiguration, DesiredMonitors, MonitorOutline, Plan, PlanExtras,
+    WantedChannel, WantedRegion,
 };
 use vigilmon_proto::convert::channel::{report_from_wire, rotation_from_wire};
 use vigilmon_proto::convert::monitor::draft_over;
@@ -224,8 +224,8 @@ struct Prepared {
 /// A plan, and the data for its response.
 struct Planned {
     extras: PlanExtras,
-    current: CompactConfiguration,
-    plan: Result<CompactPlan, Problems>,
+    current: Configuration,
+    plan: Result<Plan, Problems>,
     generated_secrets: Vec<v1::MadeSecret>,
     /// The monitors and heartbeats that the plan leaves unrouted.
     unrouted: Option<v1::Unheard>,
@@ -234,7 +234,7 @@ struct Planned {
 }
 
 impl Planned {
-    async fn steps(&self, ctx: &Viewer, plan: &CompactPlan) -> Vec<v1::ConfigStep> {
+    async fn steps(&self, ctx: &Viewer, plan: &Plan) -> Vec<v1::ConfigStep> {
         let mut steps = plan_steps(ctx, &self.current, plan, &self.extras);
         super::channel::warn_about_settings(ctx, &mut steps, plan).await;
         add_warnings(&mut steps, &self.moved);
@@ -243,7 +243,7 @@ impl Planned {
     }
 }
 
-fn notes(ctx: &Viewer, plan: &CompactPlan) -> Vec<String> {
+fn notes(ctx: &Viewer, plan: &Plan) -> Vec<String> {
     let defaults = ctx.directory().default_regions();
     let omission = plan.monitors.iter().find_map(|save| {
         let regions = &save.now.spec.regions;
@@ -277,8 +277,8 @@ fn add_warnings(steps: &mut [v1::ConfigStep], moved: &BTreeMap<Name, MovedSecret
 
 fn plan_steps(
     ctx: &Viewer,
-    current: &CompactConfiguration,
-    plan: &CompactPlan,
+    current: &Configuration,
+    plan: &Plan,
     extras: &PlanExtras,
 ) -> Vec<v1::ConfigStep> {
     let mut steps = ChangeList::of(current, plan).steps(plan, extras);
@@ -372,10 +372,10 @@ fn plan_steps(
 }
 
 /// The configuration, and the objectives that its etag also covers.
-fn snapshot(ctx: &Viewer) -> (CompactConfiguration, Vec<Objective>) {
+fn snapshot(ctx: &Viewer) -> (Configuration, Vec<Objective>) {
     let directory = ctx.directory();
     let objectives = directory.objectives().values().cloned().collect();
-    (directory.compact_configuration(), objectives)
+    (directory.configuration(), objectives)
 }
 
 /// Runs on a blocking thread, because validating thousands of resources is slow.
@@ -500,7 +500,7 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
 /// Converts the desired configuration from protobuf to drafts, and collects its problems.
 struct Converter<'a> {
     ctx: &'a Editor,
-    current: &'a CompactConfiguration,
+    current: &'a Configuration,
     problems: Problems,
     generated_secrets: Vec<v1::MadeSecret>,
     moved: BTreeMap<Name, MovedSecrets>,

@@ -91,7 +91,7 @@ pub async fn run_locally(ctx: &Operator) -> Result<Vec<Finding>> {
 
 /// The findings about the selected project's unrouted monitors and heartbeats that should alert.
 pub fn unrouted(ctx: &Viewer) -> Vec<Finding> {
-    let (configuration, routing) = (ctx.compact_configuration(), ctx.effective_routing());
+    let (configuration, routing) = (ctx.configuration(), ctx.effective_routing());
     let (urgent, _) = by_severity(configuration.watched(), &routing);
     alerting::unrouted_findings(&urgent)
 }
@@ -117,7 +117,7 @@ async fn check_configuration(ctx: &Operator) -> Result<Vec<Finding>> {
     let now = ctx.now();
     // `check_host` reports a store failure.
     let outbox = ctx.stores().state.rows().await.unwrap_or_default();
-    let (configuration, routing) = (ctx.compact_configuration(), ctx.effective_routing());
+    let (configuration, routing) = (ctx.configuration(), ctx.effective_routing());
     let others = ctx.other_projects();
     let blocked = ctx.server_settings().map(ServerSettings::blocked_channels);
     let blocked = blocked.unwrap_or_default();

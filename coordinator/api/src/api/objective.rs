@@ -55,7 +55,7 @@ pub async fn update(ctx: &Editor, request: v1::UpdateObjectiveRequest) -> Result
     let saved = ctx
         .save_objective(draft, Some((stored.id, expected)))
         .await?;
-    let configuration = ctx.compact_configuration();
+    let configuration = ctx.configuration();
     let unchanged = configuration
         .watched()
         .map(|it| Relabeling::new(it, Some(it.labels)));
@@ -123,7 +123,7 @@ fn validate(ctx: &Viewer, draft: &ObjectiveDraft, own: &str) -> Result<()> {
 }
 
 fn with_warnings(ctx: &Viewer, objective: &Objective) -> v1::Objective {
-    let configuration = ctx.compact_configuration();
+    let configuration = ctx.configuration();
     v1::Objective {
         warnings: objective.warnings(configuration.watched().map(|it| it.labels)),
         ..objective_to_wire(objective, ctx.project())

@@ -10,7 +10,7 @@ use vigilmon_common::rotation::{
     check_period, format_instant, format_time, handoff_warning, parse_instant,
 };
 use vigilmon_common::time::Time;
-use vigilmon_engine::engine::{CompactConfiguration, Directory};
+use vigilmon_engine::engine::{Configuration, Directory};
 use vigilmon_proto::convert::channel::rotation_from_wire;
 use vigilmon_proto::convert::{span, time, timestamp};
 use vigilmon_proto::v1;
@@ -157,10 +157,10 @@ pub(super) fn check_settings(
 /// The warnings about who is on call after an edit.
 pub(super) fn warnings_since(
     ctx: &Viewer,
-    before: &CompactConfiguration,
+    before: &Configuration,
     rotation: ChannelId,
 ) -> Vec<String> {
-    let (now, current) = (ctx.now(), ctx.compact_configuration());
+    let (now, current) = (ctx.now(), ctx.configuration());
     let former = before.channels.get(&rotation);
     let former_members = former.and_then(|it| current.former_members_warning(it));
     let (before, after) = (before.calendar(), current.calendar());
@@ -174,7 +174,7 @@ pub(super) fn warnings_since(
 /// The warning about the members of a rotation, if it is deleted.
 #[must_use]
 pub fn deletion_warning(ctx: &Viewer, channel: &Channel) -> Option<String> {
-    let mut after = ctx.compact_configuration();
+    let mut after = ctx.configuration();
     after.channels.remove(&channel.id);
     after.former_members_warning(channel)
 }

@@ -84,11 +84,11 @@ pub async fn delete(
 ) -> Result<v1::DeleteRouteResponse> {
     let stored = find(ctx, &request.r#ref)?;
     error::check_etag(&request.etag, stored.version, Object::Route, &request.r#ref)?;
-    let before = ctx.compact_configuration();
+    let before = ctx.configuration();
     ctx.remove_route(&stored.id.to_string()).await?;
     Ok(v1::DeleteRouteResponse {
         unheard: unrouted_since(ctx, &before),
-        warnings: new_gaps(&before, &ctx.compact_configuration(), ctx.now()),
+        warnings: new_gaps(&before, &ctx.configuration(), ctx.now()),
     })
 }
 
@@ -202,9 +202,9 @@ pub fn find(ctx: &Viewer, reference: &str) -> Result<Route> {
 }
 
 async fn save(ctx: &Editor, draft: RouteDraft, replaces: Option<Replaces>) -> Result<v1::Route> {
-    let before = ctx.compact_configuration();
+    let before = ctx.configuration();
     let saved = ctx.save_route(draft, replaces).await?;
-    let after = ctx.compact_configuration();
+    let after = ctx.configuration();
     let mut warnings = new_gaps(&before, &after, ctx.now());
     warnings.extend(filtered_webhooks_warning(&saved, &after.channels));
     warnings.extend(subjects::with(ctx, |it| it.route_warning(&saved)));

@@ -4,20 +4,20 @@ use vigilmon_common::name::Name;
 use vigilmon_common::notify::unheard::{Watched, silenced};
 use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
-use vigilmon_engine::engine::CompactConfiguration;
+use vigilmon_engine::engine::Configuration;
 use vigilmon_proto::convert::route::unheard_to_wire;
 use vigilmon_proto::v1;
 
 use super::Viewer;
 
 /// The monitors and heartbeats that were routed to a channel in `before`, and no longer are.
-pub(super) fn unrouted_since(ctx: &Viewer, before: &CompactConfiguration) -> Option<v1::Unheard> {
-    unheard_to_wire(&before.silenced_by(&ctx.compact_configuration()))
+pub(super) fn unrouted_since(ctx: &Viewer, before: &Configuration) -> Option<v1::Unheard> {
+    unheard_to_wire(&before.silenced_by(&ctx.configuration()))
 }
 
 /// Like [`unrouted_since`], for a response that has only text warnings.
-pub(super) fn unrouted_warning(ctx: &Viewer, before: &CompactConfiguration) -> Option<String> {
-    let unrouted = before.silenced_by(&ctx.compact_configuration());
+pub(super) fn unrouted_warning(ctx: &Viewer, before: &Configuration) -> Option<String> {
+    let unrouted = before.silenced_by(&ctx.configuration());
     let names = abbreviated(unrouted.names.iter().map(Name::as_str));
     (!names.is_empty())
         .then(|| format!("no channel is notified about {names}; {}", unrouted.remedy))
@@ -25,11 +25,7 @@ pub(super) fn unrouted_warning(ctx: &Viewer, before: &CompactConfiguration) -> O
 
 /// The channels and warnings that lose their notifications in a change of the routes, and the
 /// escalation steps that would notify nobody new.
-pub(super) fn new_gaps(
-    before: &CompactConfiguration,
-    after: &CompactConfiguration,
-    now: Time,
-) -> Vec<String> {
+pub(super) fn new_gaps(before: &Configuration, after: &Configuration, now: Time) -> Vec<String> {
     let gaps = after.gaps(now).since(&before.gaps(now));
     let mut warnings = with_remedies(gaps.problems());
     // These are not shown permanently, because a small team may overlap on purpose.

@@ -38,12 +38,12 @@ mod objectives;
 mod plan;
 
 pub use extras::PlanExtras;
-pub use plan::{CompactPlan, Save};
+pub use plan::{Plan, Save};
 pub(crate) use plan::{PlanInput, plan};
 
 /// A snapshot of a project's configuration. It shares its monitors with the directory.
 #[derive(Clone, Debug, Default)]
-pub struct CompactConfiguration {
+pub struct Configuration {
     /// Changes whenever the configuration does.
     pub etag: String,
     pub monitors: BTreeMap<Name, Arc<CompactMonitor>>,
@@ -68,7 +68,7 @@ pub struct CompactConfiguration {
     pub project: ProjectId,
 }
 
-impl CompactConfiguration {
+impl Configuration {
     /// Whether a monitor or heartbeat has this name.
     #[must_use]
     pub fn is_watched(&self, name: &Name) -> bool {
@@ -87,7 +87,7 @@ impl CompactConfiguration {
 
     /// The configuration after applying `plan`. The etag is not updated.
     #[must_use]
-    pub fn with(&self, plan: &CompactPlan) -> Self {
+    pub fn with(&self, plan: &Plan) -> Self {
         let mut after = self.clone();
         for save in &plan.regions {
             let region = save.now.region.clone();
@@ -332,10 +332,10 @@ pub struct WantedChannel {
 
 impl Directory {
     #[must_use]
-    pub fn compact_configuration(&self) -> CompactConfiguration {
+    pub fn configuration(&self) -> Configuration {
         let monitors = self.compact_monitors();
         let heartbeats = self.heartbeats();
-        CompactConfiguration {
+        Configuration {
             etag: self.configuration_etag(),
             monitors: monitors
                 .map(|m| (m.spec.name.clone(), Arc::clone(m)))

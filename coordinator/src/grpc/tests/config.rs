@@ -189,7 +189,7 @@ async fn an_editor_can_apply_a_configuration_that_changes_no_region() {
     desired.monitors.push(monitor("news"));
     let denied = editor.apply(apply(desired)).await.unwrap_err();
     assert_eq!(denied.code(), Code::PermissionDenied);
-    let monitors = fixture.engine.compact_configuration().monitors;
+    let monitors = fixture.engine.configuration().monitors;
     assert_eq!(monitors.len(), 3, "a denied apply changes nothing");
     fixture.stop().await;
 }

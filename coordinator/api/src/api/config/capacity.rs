@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::{Name, Region};
-use vigilmon_engine::engine::CompactPlan;
+use vigilmon_engine::engine::Plan;
 use vigilmon_proto::v1;
 
 use crate::api::warnings::add_warning;
@@ -15,7 +15,7 @@ use crate::api::{Object, Viewer};
 pub(super) struct RegionGrowth(BTreeMap<Region, (Name, isize)>);
 
 impl RegionGrowth {
-    pub(super) fn of(plan: &CompactPlan) -> Self {
+    pub(super) fn of(plan: &Plan) -> Self {
         let mut regions = BTreeMap::new();
         for monitor in plan.monitors.iter().map(|save| &save.now) {
             for region in active_regions(monitor) {

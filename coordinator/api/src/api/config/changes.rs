@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::is_same;
 use vigilmon_common::time::Time;
-use vigilmon_engine::engine::CompactPlan;
+use vigilmon_engine::engine::Plan;
 use vigilmon_proto::convert::{time, timestamp};
 use vigilmon_proto::v1;
 use vigilmon_store::undo::{Action, ChangeId, ChangeRecord, ChangedObject, ObjectId};
@@ -78,7 +78,7 @@ pub(super) async fn find(ctx: &Editor, text: &str) -> Result<ChangeRecord> {
 }
 
 fn change_list(ctx: &Editor) -> ChangeList {
-    let list = ChangeList::of(&ctx.compact_configuration(), &CompactPlan::default());
+    let list = ChangeList::of(&ctx.configuration(), &Plan::default());
     list.with_removed(ctx.directory().removals().iter())
 }
 

@@ -18,7 +18,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::references::existing;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::time::Time;
-use vigilmon_engine::engine::CompactConfiguration;
+use vigilmon_engine::engine::Configuration;
 use vigilmon_proto::convert::channel::{channel_to_wire, report_to_wire, route_to_wire};
 use vigilmon_proto::convert::heartbeat::heartbeat_to_wire;
 use vigilmon_proto::convert::monitor::monitor_to_wire;
@@ -34,7 +34,7 @@ use vigilmon_store::secret::SecretKey;
 use crate::api::{Result, error};
 
 pub(super) struct Export<'a> {
-    pub(super) current: &'a CompactConfiguration,
+    pub(super) current: &'a Configuration,
     pub(super) objectives: &'a [Objective],
     pub(super) project: &'a str,
     pub(super) now: Time,

@@ -18,7 +18,7 @@ use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::{Logo, StatusPage};
 use vigilmon_common::{dependency, duration, heartbeat, monitor};
-use vigilmon_engine::engine::{CompactConfiguration, CompactPlan, Object, PlanExtras, Save};
+use vigilmon_engine::engine::{Configuration, Object, Plan, PlanExtras, Save};
 use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire, service_from_wire};
 use vigilmon_proto::convert::objective::objective_to_wire;
 use vigilmon_proto::convert::status_page::status_page_to_wire;
@@ -46,7 +46,7 @@ pub(super) struct ChangeList {
 
 impl ChangeList {
     /// `current` is the configuration that the plan was computed on.
-    pub(super) fn of(current: &CompactConfiguration, plan: &CompactPlan) -> Self {
+    pub(super) fn of(current: &Configuration, plan: &Plan) -> Self {
         let saved = plan.channels.iter().map(|save| &save.now);
         let all = current.channels.values().chain(saved);
         Self {
@@ -81,7 +81,7 @@ impl ChangeList {
     }
 
     /// One step per created, updated or deleted object.
-    pub(super) fn steps(mut self, plan: &CompactPlan, extras: &PlanExtras) -> Vec<v1::ConfigStep> {
+    pub(super) fn steps(mut self, plan: &Plan, extras: &PlanExtras) -> Vec<v1::ConfigStep> {
         let mut steps = Vec::new();
         for save in &plan.regions {
             let changes = self.changes(save, Self::region);

@@ -3,18 +3,14 @@
 use std::collections::HashMap;
 
 use vigilmon_common::objective::{Objective, Relabeling, departure_notes};
-use vigilmon_engine::engine::{CompactConfiguration, PlanExtras};
+use vigilmon_engine::engine::{Configuration, PlanExtras};
 use vigilmon_proto::v1;
 
 use crate::api::Object;
 use crate::api::warnings::add_warning;
 
 /// Adds the warnings about each saved objective to its step. `after` is the configuration after the plan.
-pub(super) fn warn(
-    steps: &mut [v1::ConfigStep],
-    extras: &PlanExtras,
-    after: &CompactConfiguration,
-) {
+pub(super) fn warn(steps: &mut [v1::ConfigStep], extras: &PlanExtras, after: &Configuration) {
     let steps = steps
         .iter_mut()
         .filter(|it| it.object == Object::Objective.as_str());
@@ -29,7 +25,7 @@ pub(super) fn warn(
 pub(super) fn notes(
     stored: &[Objective],
     extras: &PlanExtras,
-    (before, after): (&CompactConfiguration, &CompactConfiguration),
+    (before, after): (&Configuration, &Configuration),
 ) -> Vec<String> {
     if stored.is_empty() {
         return Vec::new();

@@ -11,7 +11,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
-use vigilmon_engine::engine::{CompactConfiguration, CompactPlan, Save};
+use vigilmon_engine::engine::{Configuration, Plan, Save};
 use vigilmon_proto::convert::spec::{kind_draft_from_wire, kind_to_wire};
 use vigilmon_proto::v1;
 
@@ -32,7 +32,7 @@ async fn plan_and_apply(
     ctx: &Editor,
     request: v1::ReassignRegionRequest,
 ) -> Result<v1::ReassignRegionResponse> {
-    let current = ctx.compact_configuration();
+    let current = ctx.configuration();
     let change = requested_change(&request, &current)?;
     let filter = Filter::from_request::<v1::MonitorStatus>(Vec::new(), request.labels)?;
     let is_trusted = ctx.project_settings().trusted;
@@ -76,7 +76,7 @@ async fn plan_and_apply(
 
 fn requested_change(
     request: &v1::ReassignRegionRequest,
-    current: &CompactConfiguration,
+    current: &Configuration,
 ) -> Result<RegionChange> {
     let existing = |id: &str| {
         let region = Region::parse(id).ok();
@@ -108,14 +108,14 @@ fn requested_change(
 fn plan(
     change: &RegionChange,
     filter: &Filter,
-    current: &CompactConfiguration,
+    current: &Configuration,
     is_trusted: bool,
     now: Time,
-) -> Result<(CompactPlan, Vec<Name>), Problems> {
-    let mut plan = CompactPlan {
+) -> Result<(Plan, Vec<Name>), Problems> {
+    let mut plan = Plan {
         etag: current.etag.clone(),
         audit_detail: Some(change.to_string()),
-        ..CompactPlan::default()
+        ..Plan::default()
     };
     let mut problems = Problems::none();
     let mut skipped = Vec::new();

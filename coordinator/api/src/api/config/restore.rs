@@ -13,7 +13,7 @@ use vigilmon_common::references::name_list;
 use vigilmon_common::references::restore::Lost;
 use vigilmon_common::removal::{Cause, missing_referrers, take_preferred};
 use vigilmon_common::time::Time;
-use vigilmon_engine::engine::{CompactConfiguration, CompactPlan, PlanExtras};
+use vigilmon_engine::engine::{Configuration, Plan, PlanExtras};
 use vigilmon_proto::convert::monitor::draft_over;
 use vigilmon_proto::v1;
 use vigilmon_store::undo::{ObjectKind, Removal, Removed, Restoration, Version};
@@ -98,7 +98,7 @@ impl Skipped {
     }
 
     /// Its entry in a note, if it is reported. `after` is the result of the plan.
-    fn describe(&self, after: &CompactConfiguration) -> Option<String> {
+    fn describe(&self, after: &Configuration) -> Option<String> {
         let name = Name::parse(&self.record.name).ok()?;
         let monitor = after.monitors.get(&name).map(|it| it.id);
         let id = monitor.or_else(|| Some(after.heartbeats.get(&name)?.id))?;
@@ -246,7 +246,7 @@ fn created_at(version: &Version) -> Option<Time> {
 
 /// The stored or restored settings that supply the secrets of `spec`. Restored ones supply nothing else.
 pub(super) fn previous_spec(
-    current: &CompactConfiguration,
+    current: &Configuration,
     extras: &PlanExtras,
     name: &str,
     spec: &mut v1::MonitorSpec,
@@ -267,7 +267,7 @@ pub(super) fn notes(
     ctx: &Editor,
     extras: &PlanExtras,
     NotRestored(mut skipped): NotRestored,
-    after: &CompactConfiguration,
+    after: &Configuration,
 ) -> Vec<String> {
     // A note lists only the first names.
     skipped.sort_by_key(|it| !it.reason.has_replacement());
@@ -327,11 +327,7 @@ fn removed_referrers(ctx: &Editor, extras: &PlanExtras) -> Vec<String> {
 }
 
 /// Warns about the restored heartbeats whose jobs need another ping URL.
-pub(super) fn warn_about_tokens(
-    steps: &mut [v1::ConfigStep],
-    plan: &CompactPlan,
-    extras: &PlanExtras,
-) {
+pub(super) fn warn_about_tokens(steps: &mut [v1::ConfigStep], plan: &Plan, extras: &PlanExtras) {
     let steps = steps
         .iter_mut()
         .filter(|it| it.object == Object::Heartbeat.as_str());

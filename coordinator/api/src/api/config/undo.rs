@@ -10,7 +10,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::references::name_list;
 use vigilmon_common::removal::Cause;
 use vigilmon_common::shell::shell_word;
-use vigilmon_engine::engine::CompactPlan;
+use vigilmon_engine::engine::Plan;
 use vigilmon_proto::v1;
 use vigilmon_store::undo::{
     Action, ChangeId, ChangeRecord, ChangedObject, EncodedVersion, ObjectKind, Restoration, Version,
@@ -122,7 +122,7 @@ struct Reversal {
 
 impl Reversal {
     fn of(ctx: &Editor, change: &ChangeRecord, force: bool) -> Result<Self> {
-        let current = &ctx.compact_configuration();
+        let current = &ctx.configuration();
         let mut this = Self {
             etag: current.etag.clone(),
             ..Self::default()
@@ -135,7 +135,7 @@ impl Reversal {
             key: ctx.secret_key(),
         };
         let (today, mut afterwards) = (resolver(), resolver());
-        let mut list = ChangeList::of(current, &CompactPlan::default());
+        let mut list = ChangeList::of(current, &Plan::default());
         let mut restorations = Vec::new();
         let present = |object: &ChangedObject| ctx.directory().version(object.kind, object.id);
         // Restorations come first, because every definition can refer to them.

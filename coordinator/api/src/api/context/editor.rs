@@ -26,8 +26,8 @@ use vigilmon_common::time::Time;
 use vigilmon_engine::channels::Checker;
 use vigilmon_engine::demo::DemoSite;
 use vigilmon_engine::engine::{
-    CheckRow, CheckTarget, CommandError, CompactConfiguration, CompactPlan, DesiredConfiguration,
-    DesiredMonitors, PlanExtras, Throttled,
+    CheckRow, CheckTarget, CommandError, Configuration, DesiredConfiguration, DesiredMonitors,
+    Plan, PlanExtras, Throttled,
 };
 use vigilmon_store::secret::SecretKey;
 use vigilmon_store::undo::{ChangeId, ChangeRecord, ObjectId, Removal};
@@ -69,9 +69,9 @@ impl Editor {
         pub(in crate::api) fn ping_token_holder(digest: &[u8; 32]) -> Result<Option<MonitorId>, Problem>;
         pub(in crate::api) fn monitor_quota_problems(count: usize) -> Problems;
         pub(in crate::api) fn plan(
-            on: &CompactConfiguration, desired: &DesiredConfiguration, monitors: &DesiredMonitors<'_>,
+            on: &Configuration, desired: &DesiredConfiguration, monitors: &DesiredMonitors<'_>,
             extras: &PlanExtras, problems: Problems, new_token: &dyn Fn() -> PingToken
-        ) -> Result<CompactPlan, Problems>;
+        ) -> Result<Plan, Problems>;
     }
 
     delegate! {
@@ -143,6 +143,6 @@ impl Editor {
         add_subscribers(reference: &str, emails: BTreeSet<Email>) -> Added;
         remove_subscriber(reference: &str, email: Email) -> ();
 
-        apply(plan: CompactPlan, extras: PlanExtras) -> ();
+        apply(plan: Plan, extras: PlanExtras) -> ();
     }
 }

@@ -25,7 +25,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::Month;
 use vigilmon_common::uptime::{CountedOutages, Span, Uptime};
 use vigilmon_engine::engine::{
-    CommandError, CompactConfiguration, Directory, HeartbeatStatuses, IncidentPlace, MailingStatus,
+    CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MailingStatus,
     Measured, MonitorHistory, MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit,
     StatusCache, StreamPermit, Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
 };
@@ -106,7 +106,7 @@ impl Viewer {
         pub(in crate::api) fn watched(reference: &str) -> Option<Watched>;
         pub(in crate::api) fn watched_with_labels(labels: &BTreeMap<String, String>) -> Vec<Watched>;
         pub(in crate::api) fn watched_after(name: &str, limit: usize) -> Vec<Watched>;
-        pub(in crate::api) fn compact_configuration() -> CompactConfiguration;
+        pub(in crate::api) fn configuration() -> Configuration;
         pub(in crate::api) fn epoch() -> Epoch;
         pub(in crate::api) fn mailing_status(page: StatusPageId) -> Option<MailingStatus>;
     }

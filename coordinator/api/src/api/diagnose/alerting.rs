@@ -21,7 +21,7 @@ use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
 use vigilmon_common::zones;
 use vigilmon_engine::channels::Blocked;
-use vigilmon_engine::engine::{BlockedChannel, CompactConfiguration, Directory};
+use vigilmon_engine::engine::{BlockedChannel, Configuration, Directory};
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
 use super::{FINDINGS_MAX, UNROUTED_INFO, finding, or_ok, watched};
@@ -244,11 +244,7 @@ pub(super) fn unrouted_findings(unrouted: &Unrouted) -> Vec<Finding> {
 }
 
 /// Unrouted monitors and heartbeats. If there are no channels, `channels` reports that instead.
-pub(super) fn alarms(
-    configuration: &CompactConfiguration,
-    routing: &Routing,
-    now: Time,
-) -> Vec<Finding> {
+pub(super) fn alarms(configuration: &Configuration, routing: &Routing, now: Time) -> Vec<Finding> {
     if routing.channels.is_empty() {
         return Vec::new();
     }
@@ -274,7 +270,7 @@ pub(super) fn alarms(
 }
 
 /// The channels that no route uses, and the warnings that reach no channel.
-fn gaps(configuration: &CompactConfiguration, routing: &Routing, now: Time) -> Vec<Finding> {
+fn gaps(configuration: &Configuration, routing: &Routing, now: Time) -> Vec<Finding> {
     let at_least = |severity| configuration.gaps_at_least(severity, routing, now);
     let urgent = at_least(Severity::Warning);
     let info = at_least(Severity::Info).since(&urgent);

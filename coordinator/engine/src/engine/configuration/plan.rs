@@ -28,8 +28,7 @@ use vigilmon_store::undo::{ObjectKind, Version};
 
 use self::watched::Watched;
 use super::{
-    CompactConfiguration, DesiredConfiguration, DesiredMonitors, PlanExtras, WantedChannel,
-    WantedRegion,
+    Configuration, DesiredConfiguration, DesiredMonitors, PlanExtras, WantedChannel, WantedRegion,
 };
 use crate::engine::trust::TargetPolicy;
 
@@ -55,7 +54,7 @@ pub struct Save<T> {
 
 /// The changes to apply. Unchanged objects are only counted.
 #[derive(Clone, Debug, Default)]
-pub struct CompactPlan {
+pub struct Plan {
     /// The etag of the configuration that the plan is based on.
     pub etag: String,
     pub regions: Vec<Save<RegionRecord>>,
@@ -88,7 +87,7 @@ pub struct CompactPlan {
     pub audit_detail: Option<String>,
 }
 
-impl CompactPlan {
+impl Plan {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.regions.is_empty()
@@ -121,7 +120,7 @@ impl CompactPlan {
 }
 
 pub(crate) struct PlanInput<'a> {
-    pub(crate) current: &'a CompactConfiguration,
+    pub(crate) current: &'a Configuration,
     pub(crate) monitors: &'a DesiredMonitors<'a>,
     pub(crate) extras: &'a PlanExtras,
     /// Whether another project uses the ping token with this digest.
@@ -137,7 +136,7 @@ pub(crate) struct PlanInput<'a> {
     /// The project, for its minimum interval.
     pub(crate) project: &'a Project,
     /// Lists the quotas that a plan would exceed.
-    pub(crate) quota_problems: &'a dyn Fn(&CompactPlan) -> Problems,
+    pub(crate) quota_problems: &'a dyn Fn(&Plan) -> Problems,
 }
 
 /// Computes the plan, or returns all problems, with paths such as `list[index].field`. They include
@@ -146,12 +145,12 @@ pub(crate) fn plan(
     input: &PlanInput<'_>,
     desired: &DesiredConfiguration,
     earlier: Problems,
-) -> Result<CompactPlan, Problems> {
+) -> Result<Plan, Problems> {
     let mut planner = Planner {
         input,
-        out: CompactPlan {
+        out: Plan {
             etag: input.current.etag.clone(),
-            ..CompactPlan::default()
+            ..Plan::default()
         },
         invalid_fields: earlier.as_slice().iter().map(|p| p.field.clone()).collect(),
         problems: earlier,
@@ -174,7 +173,7 @@ pub(crate) fn plan(
 
 struct Planner<'a> {
     input: &'a PlanInput<'a>,
-    out: CompactPlan,
+    out: Plan,
     problems: Problems,
     /// Fields already reported as invalid. Follow-up errors for them are suppressed.
     invalid_fields: BTreeSet<String>,

@@ -62,9 +62,9 @@ fn new_token() -> PingToken {
 }
 
 fn planned(
-    current: &CompactConfiguration,
+    current: &Configuration,
     desired: &Desired,
-) -> Result<CompactPlan, vigilmon_common::problem::Problems> {
+) -> Result<Plan, vigilmon_common::problem::Problems> {
     let (desired, monitors) = desired.split();
     let input = PlanInput {
         current,
@@ -82,7 +82,7 @@ fn planned(
     plan(&input, &desired, vigilmon_common::problem::Problems::none())
 }
 
-fn fields(plan: Result<CompactPlan, vigilmon_common::problem::Problems>) -> Vec<String> {
+fn fields(plan: Result<Plan, vigilmon_common::problem::Problems>) -> Vec<String> {
     let problems = plan.expect_err("planning fails");
     problems
         .as_slice()
@@ -105,7 +105,7 @@ fn new_objects_can_refer_to_each_other_in_any_order() {
         monitors: vec![api],
         ..Desired::default()
     };
-    let plan = planned(&CompactConfiguration::default(), &desired).unwrap();
+    let plan = planned(&Configuration::default(), &desired).unwrap();
     assert_eq!(plan.monitors[0].now.spec.regions.len(), 1);
     assert_eq!(plan.channels[0].now.fallback, Some(plan.channels[1].now.id));
     assert_eq!(plan.routes[0].now.to, [plan.channels[0].now.id]);
@@ -120,8 +120,8 @@ fn objects_in_the_desired_state_are_unchanged() {
         monitors: vec![monitor("api"), monitor("web")],
         ..Desired::default()
     };
-    let first = planned(&CompactConfiguration::default(), &desired).unwrap();
-    let after = CompactConfiguration::default().with(&first);
+    let first = planned(&Configuration::default(), &desired).unwrap();
+    let after = Configuration::default().with(&first);
     let second = planned(&after, &desired).unwrap();
     assert!(second.is_empty());
     assert_eq!(second.unchanged, 6);
@@ -136,8 +136,8 @@ fn an_omitted_field_is_reset_to_its_default() {
         monitors: vec![draft],
         ..Desired::default()
     };
-    let first = planned(&CompactConfiguration::default(), &desired(slow)).unwrap();
-    let after = CompactConfiguration::default().with(&first);
+    let first = planned(&Configuration::default(), &desired(slow)).unwrap();
+    let after = Configuration::default().with(&first);
     let second = planned(&after, &desired(monitor("api"))).unwrap();
     let save = &second.monitors[0];
     assert_eq!(save.now.spec.interval, Duration::from_secs(30));
@@ -160,7 +160,7 @@ fn all_problems_are_reported_together() {
         ..Desired::default()
     };
     assert_eq!(
-        fields(planned(&CompactConfiguration::default(), &desired)),
+        fields(planned(&Configuration::default(), &desired)),
         [
             "regions[1].name",
             "channels[2].fallback",
@@ -193,7 +193,7 @@ fn an_invalid_object_still_satisfies_references() {
     };
     let mut problems = vigilmon_common::problem::Problems::none();
     problems.add("channels[0].webhook.url", "is no URL", "");
-    let current = CompactConfiguration::default();
+    let current = Configuration::default();
     let (desired, monitors) = desired.split();
     let input = PlanInput {
         current: &current,
@@ -229,8 +229,8 @@ fn only_objects_with_matching_labels_are_pruned() {
         ],
         ..Desired::default()
     };
-    let first = planned(&CompactConfiguration::default(), &desired).unwrap();
-    let after = CompactConfiguration::default().with(&first);
+    let first = planned(&Configuration::default(), &desired).unwrap();
+    let after = Configuration::default().with(&first);
     let prune = BTreeMap::from([("team".to_owned(), "web".to_owned())]);
     let mut desired = Desired {
         monitors: vec![labelled("b", "web")],
@@ -256,8 +256,8 @@ fn a_route_cannot_refer_to_a_pruned_monitor() {
         monitors: vec![old],
         ..Desired::default()
     };
-    let first = planned(&CompactConfiguration::default(), &desired).unwrap();
-    let after = CompactConfiguration::default().with(&first);
+    let first = planned(&Configuration::default(), &desired).unwrap();
+    let after = Configuration::default().with(&first);
     let desired = Desired {
         routes: vec![RouteDraft {
             monitors: vec!["old".to_owned()],
@@ -277,7 +277,7 @@ fn a_plan_lists_the_monitors_that_it_leaves_unrouted() {
         monitors: vec![monitor("api"), monitor("shop")],
         ..Desired::default()
     };
-    let current = CompactConfiguration::default();
+    let current = Configuration::default();
     let plan = planned(&current, &first).unwrap();
     let after = current.with(&plan);
     assert!(
@@ -313,21 +313,21 @@ async fn a_plan_of_several_parts_is_one_commit_with_its_audit_entries_in_order()
         monitors: names.iter().map(|name| monitor(name)).collect(),
         ..Desired::default()
     };
-    let plan_on = |current: &CompactConfiguration| {
+    let plan_on = |current: &Configuration| {
         let earlier = vigilmon_common::problem::Problems::none();
         let ((desired, monitors), extras) = (desired.split(), PlanExtras::default());
         let plan = engine.plan(current, &desired, &monitors, &extras, earlier, &new_token);
         plan.unwrap()
     };
-    let before = engine.compact_configuration();
+    let before = engine.configuration();
     let plan = plan_on(&before);
     let expected = before.with(&plan).monitors;
     engine
         .apply(by(), plan, PlanExtras::default())
         .await
         .unwrap();
-    assert_eq!(engine.compact_configuration().monitors, expected);
-    assert!(plan_on(&engine.compact_configuration()).is_empty());
+    assert_eq!(engine.configuration().monitors, expected);
+    assert!(plan_on(&engine.configuration()).is_empty());
 
     let end = (fixture.now() + Duration::from_secs(1), PendingId::START);
     let mut entries = fixture

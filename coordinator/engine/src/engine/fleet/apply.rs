@@ -22,7 +22,7 @@ use super::shift_notices::notify_shifts_change;
 use super::{Changes, Failure, ProjectFleet, objectives};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object};
-use crate::engine::configuration::{CompactPlan, PlanExtras, Save};
+use crate::engine::configuration::{Plan, PlanExtras, Save};
 use crate::engine::heartbeats::HeartbeatMessage;
 use crate::engine::owner::ShardMessage;
 
@@ -35,7 +35,7 @@ impl ProjectFleet<'_> {
     pub(crate) async fn apply_plan(
         &mut self,
         by: &Actor,
-        mut plan: CompactPlan,
+        mut plan: Plan,
         extras: PlanExtras,
     ) -> Result<(), Failure> {
         if self.directory.read().configuration_etag() != plan.etag || !self.has_records(&extras) {
@@ -182,11 +182,11 @@ impl ProjectFleet<'_> {
     }
 
     /// The etag does not cover overrides, so a channel that becomes a rotation may be in one by now.
-    fn check_conversions(&self, plan: &CompactPlan) -> Result<(), Problems> {
+    fn check_conversions(&self, plan: &Plan) -> Result<(), Problems> {
         if plan.converted_channels().next().is_none() {
             return Ok(());
         }
-        let after = self.directory.read().compact_configuration().with(plan);
+        let after = self.directory.read().configuration().with(plan);
         let (channels, overrides) = (&after.channels, &after.overrides);
         let (now, mut problems) = (self.context.clock.now(), Problems::none());
         for channel in plan.converted_channels() {
@@ -201,7 +201,7 @@ impl ProjectFleet<'_> {
         problems.or(())
     }
 
-    fn planned_reports(&self, plan: &CompactPlan, now: Time) -> Reports {
+    fn planned_reports(&self, plan: &Plan, now: Time) -> Reports {
         let channels = plan.channels.iter().map(|save| &save.now);
         let reports = channels.filter_map(|channel| {
             let update = plan.reports.get(&channel.id)?;
@@ -212,7 +212,7 @@ impl ProjectFleet<'_> {
 
     fn apply_to_directory(
         &self,
-        plan: &CompactPlan,
+        plan: &Plan,
         reports: Reports,
         restorations: &Restorations<'_>,
         removals: RemovalUpdates,
@@ -272,7 +272,7 @@ impl ProjectFleet<'_> {
 }
 
 /// The plan's store changes, each object with its audit entries.
-pub(crate) fn plan_changes<'a>(by: &'a Actor, plan: &'a CompactPlan, now: Time) -> Changes<'a> {
+pub(crate) fn plan_changes<'a>(by: &'a Actor, plan: &'a Plan, now: Time) -> Changes<'a> {
     let detail = audit_detail(plan);
     let audited = move |change: Change, kind: &str, action: &str, id: String, name: &str| {
         let (action, object) = (format!("{kind}.{action}"), format!("{kind} {id}"));
@@ -352,7 +352,7 @@ pub(crate) fn plan_changes<'a>(by: &'a Actor, plan: &'a CompactPlan, now: Time) 
     Box::new(lists.into_iter().flatten())
 }
 
-fn audit_detail(plan: &CompactPlan) -> &str {
+fn audit_detail(plan: &Plan) -> &str {
     plan.audit_detail.as_deref().unwrap_or("apply")
 }
 

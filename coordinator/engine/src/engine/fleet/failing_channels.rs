@@ -69,7 +69,7 @@ impl ProjectFleet<'_> {
         now: Time,
     ) -> Result<(), Failure> {
         // The monitors and heartbeats that are unrouted until the channel recovers.
-        let configuration = self.directory.read().compact_configuration();
+        let configuration = self.directory.read().configuration();
         let silenced = configuration.silenced_without(channel).names;
         let cause = Cause {
             code: ReasonCode::ChannelFailing,

@@ -15,7 +15,7 @@ use super::apply::Reports;
 use super::{Failure, ProjectFleet};
 use crate::engine::changes::Limits;
 use crate::engine::command::Actor;
-use crate::engine::configuration::{CompactPlan, PlanExtras, Save};
+use crate::engine::configuration::{Plan, PlanExtras, Save};
 use crate::engine::directory::Directory;
 
 /// Collects the objects of one change.
@@ -172,7 +172,7 @@ impl ProjectFleet<'_> {
     pub(super) fn record_saves(
         &self,
         recorder: &mut Recorder,
-        plan: &CompactPlan,
+        plan: &Plan,
         extras: &PlanExtras,
         reports: &Reports,
     ) {
@@ -232,7 +232,7 @@ impl ProjectFleet<'_> {
     pub(super) fn record_removals(
         &self,
         recorder: &mut Recorder,
-        plan: &CompactPlan,
+        plan: &Plan,
         extras: &PlanExtras,
         states: Vec<KeptState>,
     ) {

@@ -13,7 +13,7 @@ use vigilmon_store::Change;
 use vigilmon_store::undo::{ObjectKind, Removed, Version};
 
 use super::{Changes, ProjectFleet};
-use crate::engine::configuration::{CompactPlan, PlanExtras, Save};
+use crate::engine::configuration::{Plan, PlanExtras, Save};
 use crate::engine::directory::{Directory, PublicPage};
 
 /// The restorations of a plan.
@@ -49,7 +49,7 @@ impl Restorations<'_> {
 
     /// Gives the restored pages their post numbers and titles. Subscribers are then not sent the old
     /// posts, because mailings start after the newest number.
-    pub(super) fn keep_posts(&self, plan: &mut CompactPlan) {
+    pub(super) fn keep_posts(&self, plan: &mut Plan) {
         for Save { now: page, .. } in &mut plan.status_pages {
             let Some(Version::StatusPage(former, stored)) = self.page(page).map(|it| &it.version)
             else {
@@ -66,7 +66,7 @@ impl Restorations<'_> {
         }
     }
 
-    pub(super) fn changes<'a>(&'a self, plan: &'a CompactPlan) -> Changes<'a> {
+    pub(super) fn changes<'a>(&'a self, plan: &'a Plan) -> Changes<'a> {
         let monitors = plan.monitors.iter().filter_map(|save| {
             Some(Change::PutDurable(
                 save.now.id,
@@ -99,7 +99,7 @@ impl Restorations<'_> {
     }
 
     /// Adds the posts and subscribers, before the plan's pages replace these.
-    pub(super) fn apply(&self, plan: &CompactPlan, directory: &mut Directory) {
+    pub(super) fn apply(&self, plan: &Plan, directory: &mut Directory) {
         for Save { now: page, .. } in &plan.status_pages {
             if let Some(removed) = self.page(page) {
                 let (id, page, posts) = (page.id, page.clone(), removed.posts.clone());
@@ -121,11 +121,7 @@ impl ProjectFleet<'_> {
     }
 
     /// Keeps the past maintenance of the objects that return with other labels.
-    pub(super) fn restored_identities(
-        &self,
-        plan: &CompactPlan,
-        extras: &PlanExtras,
-    ) -> Vec<LogChange> {
+    pub(super) fn restored_identities(&self, plan: &Plan, extras: &PlanExtras) -> Vec<LogChange> {
         let monitors = plan
             .monitors
             .iter()

@@ -15,7 +15,7 @@ use vigilmon_store::undo::{Removed, Version};
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found};
-use crate::engine::configuration::{CompactPlan, Save};
+use crate::engine::configuration::{Plan, Save};
 use crate::engine::directory::PublicPage;
 
 impl ProjectFleet<'_> {
@@ -98,7 +98,7 @@ impl ProjectFleet<'_> {
 
     /// Adds the current post numbers and titles to a plan. Its etag does not cover them, because
     /// posts are not configuration.
-    pub(super) fn keep_posts(&self, plan: &mut CompactPlan) {
+    pub(super) fn keep_posts(&self, plan: &mut Plan) {
         let directory = self.directory.read();
         let saved = plan.status_pages.iter_mut().map(|save| &mut save.now);
         for page in saved.chain(&mut plan.references.status_pages) {

@@ -18,8 +18,7 @@ use vigilmon_store::DeliveryRecord;
 use super::Handle;
 use crate::engine::command::{Actor, CommandError};
 use crate::engine::configuration::{
-    CompactConfiguration, CompactPlan, DesiredConfiguration, DesiredMonitors, PlanExtras,
-    PlanInput, plan,
+    Configuration, DesiredConfiguration, DesiredMonitors, Plan, PlanExtras, PlanInput, plan,
 };
 use crate::engine::trust::TargetPolicy;
 use crate::notify::Waiting;
@@ -97,8 +96,8 @@ impl Handle {
     // ---- declarative configuration
 
     #[must_use]
-    pub fn compact_configuration(&self) -> CompactConfiguration {
-        self.directory.read().compact_configuration()
+    pub fn configuration(&self) -> Configuration {
+        self.directory.read().configuration()
     }
 
     /// Waits for the project's earlier applies. Each would make a concurrently computed plan stale.
@@ -113,13 +112,13 @@ impl Handle {
     /// All problems, with paths such as `list[index].field`.
     pub fn plan(
         &self,
-        current: &CompactConfiguration,
+        current: &Configuration,
         desired: &DesiredConfiguration,
         monitors: &DesiredMonitors<'_>,
         extras: &PlanExtras,
         mut earlier: Problems,
         new_token: &dyn Fn() -> PingToken,
-    ) -> Result<CompactPlan, Problems> {
+    ) -> Result<Plan, Problems> {
         self.check_foreign_regions(current, desired, &mut earlier);
         let routing = self.routing();
         let local = self.context.probe_addresses.load_full();
@@ -162,7 +161,7 @@ impl Handle {
     /// A shared region may be listed, but not changed. Other regions of other projects are rejected.
     fn check_foreign_regions(
         &self,
-        current: &CompactConfiguration,
+        current: &Configuration,
         desired: &DesiredConfiguration,
         problems: &mut Problems,
     ) {
@@ -265,5 +264,5 @@ fleet_commands! {
     ///
     /// # Errors
     /// The configuration has changed since the plan was computed.
-    pub fn apply(by: Actor, plan: CompactPlan, extras: PlanExtras) -> () = apply_plan(&by, plan, extras);
+    pub fn apply(by: Actor, plan: Plan, extras: PlanExtras) -> () = apply_plan(&by, plan, extras);
 }

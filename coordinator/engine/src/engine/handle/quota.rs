@@ -7,7 +7,7 @@ use vigilmon_common::time::Time;
 
 use super::Handle;
 use crate::engine::command::{Actor, CommandError};
-use crate::engine::configuration::CompactPlan;
+use crate::engine::configuration::Plan;
 use crate::engine::fleet::plan_changes;
 
 impl Handle {
@@ -60,7 +60,7 @@ impl Handle {
     }
 
     /// The quotas that applying the plan would exceed.
-    pub(super) fn quota_problems(&self, plan: &CompactPlan) -> Problems {
+    pub(super) fn quota_problems(&self, plan: &Plan) -> Problems {
         let (project, now) = (self.project.settings(), self.context.clock.now());
         let mut problems = Problems::none();
         if project.limits() != Limits::default() {

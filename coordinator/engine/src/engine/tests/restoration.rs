@@ -12,7 +12,7 @@ use vigilmon_store::undo::{Action, ChangeId, ChangeRecord, RETENTION, Restoratio
 use super::*;
 use crate::engine::changes::{Limits, expire};
 use crate::engine::testkit::{Desired, every, token_of};
-use crate::engine::{CommandError, CompactPlan, Handle, PlanExtras};
+use crate::engine::{CommandError, Handle, Plan, PlanExtras};
 
 /// What happens after the removal and after the restoration.
 #[derive(Clone, Copy, Debug)]
@@ -64,8 +64,8 @@ fn http(name: &str, description: String) -> MonitorDraft {
     draft
 }
 
-fn plan(engine: &Handle, desired: &Desired, extras: &PlanExtras) -> CompactPlan {
-    let current = engine.compact_configuration();
+fn plan(engine: &Handle, desired: &Desired, extras: &PlanExtras) -> Plan {
+    let current = engine.configuration();
     let (desired, monitors) = desired.split();
     let plan = engine.plan(
         &current,
@@ -229,7 +229,7 @@ async fn a_restored_heartbeat_alerts_one_interval_after_its_restoration() {
         let fixture = interruption.apply(fixture, &mut directories).await;
         let restored = fixture
             .engine
-            .compact_configuration()
+            .configuration()
             .heartbeats
             .into_values()
             .next()
@@ -317,11 +317,7 @@ async fn a_large_change_loses_its_versions_but_never_its_own_removal_records() {
     );
 
     let mut extras = PlanExtras::default();
-    extras.removals = acme
-        .compact_configuration()
-        .watched_names()
-        .into_keys()
-        .collect();
+    extras.removals = acme.configuration().watched_names().into_keys().collect();
     apply(&acme, &Desired::default(), extras).await;
     let limit = Limits::of(&acme.project).removals;
     assert_eq!(

@@ -33,7 +33,7 @@ fn with_heartbeats(heartbeats: Vec<v1::Heartbeat>) -> v1::Configuration {
 }
 
 fn stored(fixture: &Fixture) -> Vec<Arc<Heartbeat>> {
-    let configuration = fixture.engine.compact_configuration();
+    let configuration = fixture.engine.configuration();
     configuration.heartbeats.into_values().collect()
 }
 

@@ -10,7 +10,7 @@ use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::status_page::PasswordHash;
-use vigilmon_engine::engine::CompactConfiguration;
+use vigilmon_engine::engine::Configuration;
 use vigilmon_proto::convert::channel::{channel_to_wire, report_to_wire, route_to_wire};
 use vigilmon_proto::convert::heartbeat::heartbeat_to_wire;
 use vigilmon_proto::convert::monitor::monitor_to_wire;
@@ -50,7 +50,7 @@ pub(super) struct Missing {
 
 /// The objects that definitions can refer to.
 pub(super) struct Resolver<'a> {
-    pub(super) current: &'a CompactConfiguration,
+    pub(super) current: &'a Configuration,
     pub(super) watched: HashMap<MonitorId, Name>,
     pub(super) key: &'a SecretKey,
 }

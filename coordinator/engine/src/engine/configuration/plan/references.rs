@@ -12,7 +12,7 @@ use vigilmon_common::references::{Edit, Referrers, Updates};
 use vigilmon_store::undo::{Restoration, Version};
 
 use super::{Planner, Watched};
-use crate::engine::configuration::{CompactConfiguration, DesiredConfiguration};
+use crate::engine::configuration::{Configuration, DesiredConfiguration};
 
 impl Planner<'_> {
     /// Restorations come first, so that a removal leaves the restored names in a matcher.
@@ -108,7 +108,7 @@ fn restored(Restoration { record, removed }: &Restoration) -> Option<Restored<'_
 
 /// Only the monitors that `is_dependent` selects are expanded.
 fn with_referrers(
-    configuration: &CompactConfiguration,
+    configuration: &Configuration,
     is_dependent: impl Fn(&CompactMonitor) -> bool,
     update: impl FnOnce(Referrers<'_>) -> Updates,
 ) -> Updates {

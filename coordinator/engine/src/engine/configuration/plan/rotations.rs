@@ -8,9 +8,9 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::rotation::{CHAIN_MAX, check_conversion, check_links, check_options};
 
-use super::{Channels, CompactPlan, DesiredConfiguration, Planner};
+use super::{Channels, DesiredConfiguration, Plan, Planner};
 
-impl CompactPlan {
+impl Plan {
     /// The existing channels that become rotations.
     pub(crate) fn converted_channels(&self) -> impl Iterator<Item = &Channel> {
         let converted = self.channels.iter().filter(|save| {

@@ -20,7 +20,7 @@ use vigilmon_store::undo::{ObjectKind, Version};
 
 use super::{Channels, Planner, Save};
 use crate::engine::command::Object;
-use crate::engine::configuration::{CompactConfiguration, DesiredConfiguration};
+use crate::engine::configuration::{Configuration, DesiredConfiguration};
 use crate::engine::round_trip;
 
 mod renames;
@@ -375,7 +375,7 @@ impl Planner<'_> {
 }
 
 /// The type of the stored object with this name, if it differs from `kind`.
-fn other_kind(current: &CompactConfiguration, kind: Object, name: &Name) -> Option<Object> {
+fn other_kind(current: &Configuration, kind: Object, name: &Name) -> Option<Object> {
     match kind {
         Object::Heartbeat => current
             .monitors

@@ -13,8 +13,8 @@ fn labels(team: &str) -> BTreeMap<String, String> {
 }
 
 /// The result of applying `desired` to an empty configuration.
-fn after(desired: &Desired) -> CompactConfiguration {
-    let nothing = CompactConfiguration::default();
+fn after(desired: &Desired) -> Configuration {
+    let nothing = Configuration::default();
     let first = planned(&nothing, desired).unwrap();
     nothing.with(&first)
 }
@@ -68,12 +68,12 @@ fn references_between_routes_heartbeats_and_channels_resolve_in_any_order() {
         monitors: vec!["nightly".to_owned()],
         ..route("all", "ops")
     }];
-    let plan = planned(&CompactConfiguration::default(), &desired).unwrap();
+    let plan = planned(&Configuration::default(), &desired).unwrap();
     assert_eq!(plan.routes[0].now.monitors[0].as_str(), "nightly");
     let channel = plan.channels[0].now.id;
     assert_eq!(plan.heartbeats[0].now.spec.notify, [channel]);
 
-    let current = CompactConfiguration::default().with(&plan);
+    let current = Configuration::default().with(&plan);
     let id = plan.heartbeats[0].now.id.to_string();
     desired.routes[0].monitors = vec![id];
     assert!(
@@ -88,7 +88,7 @@ fn no_heartbeat_has_the_name_of_a_monitor() {
         monitors: vec![monitor("web"), monitor("api")],
         ..with_heartbeats(vec![heartbeat("api")])
     };
-    let problems = planned(&CompactConfiguration::default(), &both).unwrap_err();
+    let problems = planned(&Configuration::default(), &both).unwrap_err();
     let [problem] = problems.as_slice() else {
         panic!("{problems}");
     };
@@ -96,7 +96,7 @@ fn no_heartbeat_has_the_name_of_a_monitor() {
     assert_eq!(problem.message, "`api` is already used by monitors[1]");
 
     let twice = with_heartbeats(vec![heartbeat("a"), heartbeat("a")]);
-    let reported = fields(planned(&CompactConfiguration::default(), &twice));
+    let reported = fields(planned(&Configuration::default(), &twice));
     assert_eq!(reported, ["heartbeats[1].name"]);
 }
 
@@ -148,7 +148,7 @@ fn heartbeat_problems_are_reported_with_all_others() {
         ..route("all", "ops")
     }];
     assert_eq!(
-        fields(planned(&CompactConfiguration::default(), &desired)),
+        fields(planned(&Configuration::default(), &desired)),
         [
             "heartbeats[0].cron",
             "heartbeats[1].name",
