@@ -181,7 +181,7 @@ async fn past_outage(
 fn held_channels(ctx: &Viewer, incident: &Incident, id: MonitorId, hold: &Hold) -> Vec<String> {
     let notify = {
         let directory = ctx.directory();
-        let monitor = directory.compact_by_id(id).map(|it| &it.spec.notify);
+        let monitor = directory.monitor_by_id(id).map(|it| &it.spec.notify);
         let notify = monitor.or_else(|| Some(&directory.heartbeat_by_id(id)?.spec.notify));
         notify.cloned().unwrap_or_default()
     };

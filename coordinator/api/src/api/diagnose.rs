@@ -109,7 +109,7 @@ fn scope(ctx: &Operator) -> &'static str {
 }
 
 fn watched(directory: &Directory) -> impl Iterator<Item = Watched<'_>> {
-    let monitors = directory.compact_monitors().map(|it| Watched::from(&**it));
+    let monitors = directory.monitors().map(|it| Watched::from(&**it));
     monitors.chain(directory.heartbeats().map(|it| Watched::from(&**it)))
 }
 

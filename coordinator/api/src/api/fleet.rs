@@ -205,7 +205,7 @@ pub async fn outvoted_regions(ctx: &Viewer) -> Result<Option<(String, String)>> 
     }
     let candidates: Vec<_> = {
         let directory = ctx.directory();
-        let active = directory.compact_monitors().filter(|it| !it.paused);
+        let active = directory.monitors().filter(|it| !it.paused);
         let found =
             active.filter(|it| built_in::can_outvote(built_in, it.spec.quorum, &it.spec.regions));
         found.cloned().collect()
@@ -229,7 +229,7 @@ pub async fn outvoted_regions(ctx: &Viewer) -> Result<Option<(String, String)>> 
 fn vacancy_warning(ctx: &Viewer, region: &Region) -> String {
     let directory = ctx.directory();
     let with_agents = directory.regions_with_agents(ctx.now());
-    let all = directory.compact_monitors();
+    let all = directory.monitors();
     let users = all.filter(|it| !it.paused && it.spec.regions.contains(region));
     let users = users.map(|monitor| monitor.spec.expand());
     coverage::vacancy_warning(region, users, &with_agents).unwrap_or_default()
@@ -394,7 +394,7 @@ fn rejected_to_wire(directory: &Directory, reject: &Reject) -> v1::RejectedMonit
         RejectWhy::Limit => v1::RejectionReason::Limit,
         RejectWhy::Invalid => v1::RejectionReason::Invalid,
     };
-    let monitor = directory.compact_by_id(reject.monitor);
+    let monitor = directory.monitor_by_id(reject.monitor);
     v1::RejectedMonitor {
         name: monitor
             .map(|monitor| monitor.spec.name.to_string())

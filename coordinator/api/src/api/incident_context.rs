@@ -119,7 +119,7 @@ async fn edit(ctx: &Viewer, incident: &Incident, monitor: MonitorId) -> Option<E
 /// When a monitor or heartbeat was created and last saved, unless it was deleted.
 fn timestamps(ctx: &Viewer, id: MonitorId) -> Option<(Time, Time)> {
     let directory = ctx.directory();
-    let monitor = directory.compact_by_id(id);
+    let monitor = directory.monitor_by_id(id);
     let heartbeat = directory.heartbeat_by_id(id);
     let times = monitor.map(|it| (it.created_at, it.updated_at));
     times.or(heartbeat.map(|it| (it.created_at, it.updated_at)))

@@ -52,7 +52,7 @@ fn in_other_case(ctx: &Viewer, object: Object, reference: &str) -> Option<String
     let directory = ctx.directory();
     let mut names: Box<dyn Iterator<Item = &str>> = match object {
         Object::Monitor | Object::Heartbeat => {
-            let monitors = directory.compact_monitors().map(|it| it.spec.name.as_str());
+            let monitors = directory.monitors().map(|it| it.spec.name.as_str());
             Box::new(monitors.chain(directory.heartbeats().map(|it| it.spec.name.as_str())))
         }
         Object::Channel => Box::new(directory.channels().values().map(|it| it.name.as_str())),

@@ -186,7 +186,7 @@ pub fn explanations(
 pub fn gaps(ctx: &Viewer) -> Gaps {
     let (routing, directory) = (ctx.routing(), ctx.directory());
     Gaps::find(
-        directory.compact_monitors().map(AsRef::as_ref),
+        directory.monitors().map(AsRef::as_ref),
         directory.heartbeats().map(AsRef::as_ref),
         Severity::Info,
         &routing,

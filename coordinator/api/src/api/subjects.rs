@@ -16,7 +16,7 @@ pub fn alert_keys(ctx: &Viewer) -> Vec<String> {
 pub fn with<T>(ctx: &Viewer, read: impl FnOnce(&Subjects<'_>) -> T) -> T {
     let incidents = ctx.incidents(false);
     let directory = ctx.directory();
-    let monitors = directory.compact_monitors().map(|it| Watched::from(&**it));
+    let monitors = directory.monitors().map(|it| Watched::from(&**it));
     let heartbeats = directory.heartbeats().map(|it| Watched::from(&**it));
     let incidents = incidents.iter().map(|it| &**it);
     read(&Subjects::new(monitors.chain(heartbeats), incidents))

@@ -96,7 +96,7 @@ pub async fn report(
                 });
             }
         };
-        for monitor in directory.compact_monitors() {
+        for monitor in directory.monitors() {
             add((&**monitor).into(), monitor.created_at);
         }
         for heartbeat in directory.heartbeats() {

@@ -333,7 +333,7 @@ pub struct WantedChannel {
 impl Directory {
     #[must_use]
     pub fn configuration(&self) -> Configuration {
-        let monitors = self.compact_monitors();
+        let monitors = self.monitors();
         let heartbeats = self.heartbeats();
         Configuration {
             etag: self.configuration_etag(),
@@ -378,7 +378,7 @@ impl Directory {
             hash.update(id);
             hash.update(version.to_be_bytes());
         };
-        for one in self.compact_monitors() {
+        for one in self.monitors() {
             enter(b'm', one.id.as_bytes(), one.version);
         }
         for one in self.heartbeats() {

@@ -167,7 +167,7 @@ impl Directory {
 
     /// The monitors in display order.
     pub fn catalog(&self) -> Arc<Catalog> {
-        let build = || Arc::new(Catalog::new(self.compact_monitors()));
+        let build = || Arc::new(Catalog::new(self.monitors()));
         Arc::clone(self.catalog.get_or_init(build))
     }
 
@@ -248,7 +248,7 @@ impl Directory {
     #[must_use]
     pub fn users_of_channel(&self, id: ChannelId) -> Vec<String> {
         let (routes, channels) = (self.routes.values(), self.channels.values());
-        let specs = self.compact_monitors().map(|it| &it.spec);
+        let specs = self.monitors().map(|it| &it.spec);
         let users = specs.filter_map(|it| it.notify.contains(&id).then_some(&it.name));
         references::channel_users(id, routes, users, self.heartbeats(), channels)
     }
@@ -264,7 +264,7 @@ impl Directory {
             Edit::Rename { .. } | Edit::RemoveChannel(_) => BTreeSet::new(),
         };
         let ids = || dependents.iter().copied();
-        let monitors = ids().filter_map(|id| self.compact_by_id(id));
+        let monitors = ids().filter_map(|id| self.monitor_by_id(id));
         let monitors: Vec<_> = monitors.map(|it| Arc::new(it.expand())).collect();
         let referrers = Referrers {
             monitors: monitors.iter().collect(),
@@ -773,9 +773,7 @@ impl RouteNames for Directory {
     }
 
     fn monitor(&self, reference: &str) -> Option<Name> {
-        let monitor = self
-            .compact_monitor(reference)
-            .map(|monitor| &monitor.spec.name);
+        let monitor = self.monitor(reference).map(|monitor| &monitor.spec.name);
         let found = monitor.or_else(|| Some(&self.heartbeat(reference)?.spec.name));
         found.cloned()
     }

@@ -227,7 +227,7 @@ impl Handle {
     pub fn monitor(&self, reference: &str) -> Result<Arc<Monitor>, CommandError> {
         self.directory
             .read()
-            .compact_monitor(reference)
+            .monitor(reference)
             .map(|monitor| Arc::new(monitor.expand()))
             .ok_or_else(|| not_found(Object::Monitor, reference))
     }
@@ -242,12 +242,7 @@ impl Handle {
     pub async fn agent_issues(
         &self,
     ) -> Result<Vec<(MonitorId, vigilmon_common::decide::AgentIssue)>, CommandError> {
-        let own: Vec<MonitorId> = self
-            .directory
-            .read()
-            .compact_monitors()
-            .map(|it| it.id)
-            .collect();
+        let own: Vec<MonitorId> = self.directory.read().monitors().map(|it| it.id).collect();
         let found = super::owner::agent_issues(&self.owners, &own)
             .await?
             .into_iter();
@@ -265,13 +260,10 @@ impl Handle {
     ) -> Result<HashMap<MonitorId, View>, CommandError> {
         let own: Vec<MonitorId> = {
             let directory = self.directory.read();
-            let is_own = |id: &MonitorId| directory.compact_by_id(*id).is_some();
+            let is_own = |id: &MonitorId| directory.monitor_by_id(*id).is_some();
             match filter {
                 Some(ids) => ids.iter().copied().filter(is_own).collect(),
-                None => directory
-                    .compact_monitors()
-                    .map(|monitor| monitor.id)
-                    .collect(),
+                None => directory.monitors().map(|monitor| monitor.id).collect(),
             }
         };
         views(&self.owners, &self.directory, Some(&own)).await

@@ -68,7 +68,7 @@ pub(super) async fn sweep(context: &EngineContext, oldest: Time) -> Result<(), S
 
 /// A monitor or heartbeat, as maintenance windows match it.
 pub(super) fn target(directory: &Directory, id: MonitorId) -> Option<Target<'_>> {
-    let monitor = directory.compact_by_id(id).map(|it| Target::from(&**it));
+    let monitor = directory.monitor_by_id(id).map(|it| Target::from(&**it));
     monitor.or_else(|| Some(Target::from(&**directory.heartbeat_by_id(id)?)))
 }
 

@@ -55,7 +55,7 @@ fn published_monitors(directory: &Directory) -> HashSet<MonitorId> {
         .flat_map(|public| public.page.components())
         .filter(|it| !it.is_combined())
         .map(|it| it.first.watched)
-        .filter(|id| directory.compact_by_id(*id).is_some())
+        .filter(|id| directory.monitor_by_id(*id).is_some())
         .collect()
 }
 

@@ -380,7 +380,7 @@ fn adopt(
 fn all_monitors(projects: &Projects) -> Vec<Arc<CompactMonitor>> {
     let mut all = Vec::new();
     for project in projects.all() {
-        all.extend(project.directory.read().compact_monitors().cloned());
+        all.extend(project.directory.read().monitors().cloned());
     }
     all.sort_by_cached_key(|monitor| monitor.id);
     all

@@ -300,10 +300,10 @@ async fn the_lookups_return_the_current_monitor() {
     assert!(!before.paused && paused.paused);
     {
         let directory = engine.directory().read();
-        assert_eq!(directory.compact_monitor("api"), Some(&paused));
-        assert_eq!(directory.compact_by_id(paused.id), Some(&paused));
-        assert_eq!(directory.compact_named(&paused.spec.name), Some(&paused));
-        assert!(directory.compact_monitors().eq([&paused]));
+        assert_eq!(directory.monitor("api"), Some(&paused));
+        assert_eq!(directory.monitor_by_id(paused.id), Some(&paused));
+        assert_eq!(directory.monitor_named(&paused.spec.name), Some(&paused));
+        assert!(directory.monitors().eq([&paused]));
     }
     world.fixture.stop().await;
 }

@@ -333,9 +333,7 @@ fn for_each_watched(context: &EngineContext, mut visit: impl FnMut(MonitorId, Ju
 
 /// Each ID with the time of its last save or its removal.
 fn watched_or_removed(directory: &Directory) -> Vec<(MonitorId, Time)> {
-    let monitors = directory
-        .compact_monitors()
-        .map(|it| (it.id, it.updated_at));
+    let monitors = directory.monitors().map(|it| (it.id, it.updated_at));
     let heartbeats = directory.heartbeats().map(|it| (it.id, it.updated_at));
     let removed = directory
         .removals()

@@ -169,10 +169,7 @@ async fn malformed_input_is_rejected_by_field_and_changes_nothing() {
         fields(&monitors.list_monitors(list).await.unwrap_err()),
         ["page_token"]
     );
-    assert_eq!(
-        fixture.engine.directory().read().compact_monitors().count(),
-        0
-    );
+    assert_eq!(fixture.engine.directory().read().monitors().count(), 0);
     fixture.stop().await;
 }
 

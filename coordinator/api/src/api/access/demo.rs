@@ -31,7 +31,7 @@ impl DemoAccess {
         let mut views = self.engine().views(None).await?;
         let directory = self.engine().directory().read();
         let with_view = |it: &Arc<CompactMonitor>| Some((Arc::clone(it), views.remove(&it.id)?));
-        Ok(directory.compact_monitors().filter_map(with_view).collect())
+        Ok(directory.monitors().filter_map(with_view).collect())
     }
 
     /// The first `limit` heartbeats with their state, ordered by name.

@@ -38,7 +38,7 @@ impl Gateway {
     fn has_real_data(&self) -> bool {
         let has_accounts = self.api.engine.has_accounts();
         let directory = self.api.engine.directory().read();
-        let monitors = directory.compact_monitors().map(|it| it.spec.name.as_str());
+        let monitors = directory.monitors().map(|it| it.spec.name.as_str());
         let mut names = monitors.chain(directory.heartbeats().map(|it| it.spec.name.as_str()));
         has_accounts || names.any(|name| !name.starts_with("demo-"))
     }

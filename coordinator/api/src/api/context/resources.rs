@@ -39,6 +39,9 @@ impl Resources<'_> {
         pub fn heartbeat_by_id(id: MonitorId) -> Option<&Arc<Heartbeat>>;
         pub fn heartbeats() -> impl Iterator<Item = &Arc<Heartbeat>>;
         pub fn watched_name(id: MonitorId) -> Option<Name>;
+        pub(crate) fn monitor(reference: &str) -> Option<&Arc<CompactMonitor>>;
+        pub fn monitor_by_id(id: MonitorId) -> Option<&Arc<CompactMonitor>>;
+        pub fn monitors() -> impl Iterator<Item = &Arc<CompactMonitor>>;
         pub fn find_watched(reference: &str) -> Option<(MonitorId, Name)>;
         pub fn names_of(ids: &[MonitorId]) -> Vec<String>;
         pub fn dependencies() -> &Arc<Graph>;
@@ -62,21 +65,9 @@ impl Resources<'_> {
         pub fn agents() -> &BTreeMap<AgentId, AgentView>;
     }
 
-    pub(crate) fn monitor(&self, reference: &str) -> Option<&Arc<CompactMonitor>> {
-        self.0.compact_monitor(reference)
-    }
-
     /// The number of confirmed subscribers of a status page.
     pub fn subscriber_count(&self, id: StatusPageId) -> usize {
         self.0.subscribers(id).confirmed_count()
-    }
-
-    pub fn monitor_by_id(&self, id: MonitorId) -> Option<&Arc<CompactMonitor>> {
-        self.0.compact_by_id(id)
-    }
-
-    pub fn monitors(&self) -> impl Iterator<Item = &Arc<CompactMonitor>> {
-        self.0.compact_monitors()
     }
 
     pub fn rejected_by<'a>(&self, agent: &'a AgentView) -> Vec<&'a Reject> {

@@ -34,7 +34,7 @@ pub(super) async fn with_unreachable_quorum(
     {
         names.extend(
             ctx.directory()
-                .compact_monitor(name)
+                .monitor(name)
                 .map(|it| (it.id, name.clone())),
         );
     }
@@ -111,7 +111,7 @@ pub(super) fn resolved_while_down(ctx: &Operator) -> Option<Finding> {
     let directory = ctx.directory();
     let mut names: Vec<_> = down
         .into_iter()
-        .filter_map(|id| Some(directory.compact_by_id(id)?.spec.name.to_string()))
+        .filter_map(|id| Some(directory.monitor_by_id(id)?.spec.name.to_string()))
         .collect();
     names.sort_unstable();
     (!names.is_empty()).then(|| {

@@ -17,7 +17,7 @@ pub(super) async fn agent_issues(ctx: &Operator) -> Result<Vec<Finding>> {
     let directory = ctx.directory();
     let mut agents: BTreeMap<_, BTreeMap<&Name, &AgentIssue>> = BTreeMap::new();
     for (monitor, issue) in &issues {
-        if let Some(monitor) = directory.compact_by_id(*monitor) {
+        if let Some(monitor) = directory.monitor_by_id(*monitor) {
             let monitors = agents.entry((&issue.region, issue.agent)).or_default();
             monitors.insert(&monitor.spec.name, issue);
         }
@@ -49,7 +49,7 @@ pub(super) fn intermediaries(ctx: &Operator) -> Option<Finding> {
     let names: BTreeSet<&str> = remarks
         .iter()
         .filter(|(_, remarks)| remarks.hint.is_some())
-        .filter_map(|(id, _)| directory.compact_by_id(*id))
+        .filter_map(|(id, _)| directory.monitor_by_id(*id))
         .filter(|it| !it.spec.kind.expand().http().is_some_and(requires_text))
         .map(|it| it.spec.name.as_str())
         .collect();

@@ -172,7 +172,7 @@ fn ancestor(
 ) -> Option<AncestorWithIncident> {
     let (name, is_monitor, notify) = {
         let directory = project.directory.read();
-        let monitor = directory.compact_by_id(id);
+        let monitor = directory.monitor_by_id(id);
         let notify: &[ChannelId] = match monitor {
             Some(monitor) => &monitor.spec.notify,
             None => &directory.heartbeat_by_id(id)?.spec.notify,

@@ -144,7 +144,7 @@ impl Directory {
     #[must_use]
     pub fn taken(&self, name: &Name, own: Option<MonitorId>) -> Option<Object> {
         let others = |id: MonitorId| Some(id) != own;
-        if self.compact_named(name).is_some_and(|m| others(m.id)) {
+        if self.monitor_named(name).is_some_and(|m| others(m.id)) {
             return Some(Object::Monitor);
         }
         let heartbeat = self.heartbeat_named(name);

@@ -11,24 +11,24 @@ use super::{Directory, by_reference};
 
 impl Directory {
     /// A monitor by ID or name.
-    pub fn compact_monitor(&self, reference: &str) -> Option<&Arc<CompactMonitor>> {
+    pub fn monitor(&self, reference: &str) -> Option<&Arc<CompactMonitor>> {
         by_reference(
             reference,
-            |id| self.compact_by_id(id),
-            |name| self.compact_named(name),
+            |id| self.monitor_by_id(id),
+            |name| self.monitor_named(name),
         )
     }
 
-    pub fn compact_by_id(&self, id: MonitorId) -> Option<&Arc<CompactMonitor>> {
+    pub fn monitor_by_id(&self, id: MonitorId) -> Option<&Arc<CompactMonitor>> {
         self.monitors.get(&id)
     }
 
-    pub fn compact_named(&self, name: &Name) -> Option<&Arc<CompactMonitor>> {
+    pub fn monitor_named(&self, name: &Name) -> Option<&Arc<CompactMonitor>> {
         self.names.get(name)
     }
 
     /// All monitors, sorted by name.
-    pub fn compact_monitors(&self) -> impl Iterator<Item = &Arc<CompactMonitor>> + Clone {
+    pub fn monitors(&self) -> impl Iterator<Item = &Arc<CompactMonitor>> + Clone {
         self.names.values()
     }
 

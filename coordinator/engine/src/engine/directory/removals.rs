@@ -103,7 +103,7 @@ impl Directory {
     pub fn version(&self, kind: ObjectKind, id: ObjectId) -> Option<Version> {
         Some(match kind {
             ObjectKind::Monitor => {
-                Version::Monitor(Arc::clone(self.compact_by_id(MonitorId::from_bytes(id))?))
+                Version::Monitor(Arc::clone(self.monitor_by_id(MonitorId::from_bytes(id))?))
             }
             ObjectKind::Heartbeat => {
                 Version::Heartbeat(Arc::clone(self.heartbeat_by_id(MonitorId::from_bytes(id))?))
@@ -180,7 +180,7 @@ impl Directory {
                 Some(self.status_pages().get(&it.id)?.page.clone())
             }),
             monitors: stored(&updates.monitors, |it| {
-                Some(Arc::new(self.compact_by_id(it.id)?.expand()))
+                Some(Arc::new(self.monitor_by_id(it.id)?.expand()))
             }),
             heartbeats: stored(&updates.heartbeats, |it| {
                 self.heartbeat_by_id(it.id).cloned()

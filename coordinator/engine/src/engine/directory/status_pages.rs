@@ -53,7 +53,7 @@ impl Directory {
     /// The name of a monitor or heartbeat.
     #[must_use]
     pub fn watched_name(&self, id: MonitorId) -> Option<Name> {
-        let monitor = self.compact_by_id(id).map(|one| &one.spec.name);
+        let monitor = self.monitor_by_id(id).map(|one| &one.spec.name);
         let heartbeat = || self.heartbeat_by_id(id).map(|one| &one.spec.name);
         monitor.or_else(heartbeat).cloned()
     }
@@ -61,14 +61,14 @@ impl Directory {
     /// The creation time of a monitor or heartbeat.
     #[must_use]
     pub fn watched_since(&self, id: MonitorId) -> Option<Time> {
-        let monitor = self.compact_by_id(id).map(|one| one.created_at);
+        let monitor = self.monitor_by_id(id).map(|one| one.created_at);
         monitor.or_else(|| Some(self.heartbeat_by_id(id)?.created_at))
     }
 
     /// Finds a monitor or heartbeat by name or ID.
     #[must_use]
     pub fn find_watched(&self, reference: &str) -> Option<(MonitorId, Name)> {
-        let monitor = self.compact_monitor(reference);
+        let monitor = self.monitor(reference);
         let monitor = monitor.map(|one| (one.id, one.spec.name.clone()));
         let heartbeat = || {
             let one = self.heartbeat(reference)?;

@@ -261,7 +261,7 @@ impl ProjectFleet<'_> {
         let mut monitors: Vec<Arc<CompactMonitor>> = Vec::new();
         for project in projects {
             let directory = project.directory.read();
-            let all = directory.compact_monitors();
+            let all = directory.monitors();
             monitors.extend(all.filter(|m| m.spec.regions.contains(region)).cloned());
         }
         self.assignments.reassign_region(region, &monitors, now)

@@ -154,7 +154,7 @@ impl ProjectHealth {
 
     fn count_stored_monitors(&mut self, now: Time) {
         let directory = self.project.directory.read();
-        let active = directory.compact_monitors().filter(|it| !it.paused);
+        let active = directory.monitors().filter(|it| !it.paused);
         let mut counts: BTreeMap<&Region, u32> = BTreeMap::new();
         for region in active.flat_map(|monitor| &monitor.spec.regions) {
             *counts.entry(region).or_default() += 1;

@@ -144,7 +144,7 @@ impl ProjectFleet<'_> {
         let channels = directory.channel_names();
         let local = self.context.probe_addresses.load_full();
         let local = local.as_deref();
-        let stored = replaces.and_then(|id| directory.compact_by_id(id));
+        let stored = replaces.and_then(|id| directory.monitor_by_id(id));
         let stored = stored.map_or(&[][..], |it| &it.spec.regions);
         let draft = &*directory.default_regions().apply(draft, stored);
         let targets = TargetPolicy::new(&self.project, &directory, local, &self.context.built_in);
@@ -160,7 +160,7 @@ impl ProjectFleet<'_> {
     }
 
     fn find(&self, reference: &str, etag: Option<u64>) -> Result<Arc<Monitor>, CommandError> {
-        let found = self.directory.read().compact_monitor(reference).cloned();
+        let found = self.directory.read().monitor(reference).cloned();
         let found = found.ok_or_else(|| not_found(Object::Monitor, reference))?;
         check_etag(etag, found.version, Object::Monitor, reference)?;
         Ok(Arc::new(found.expand()))

@@ -160,7 +160,7 @@ impl ProjectFleet<'_> {
     ) -> (Vec<String>, Vec<String>) {
         let assigned: Vec<MonitorId> = {
             let directory = self.directory.read();
-            let monitors = directory.compact_monitors();
+            let monitors = directory.monitors();
             let assigned = monitors.filter(|monitor| monitor.spec.regions.contains(region));
             assigned.map(|monitor| monitor.id).collect()
         };
@@ -171,7 +171,7 @@ impl ProjectFleet<'_> {
         let with_agents = directory.regions_with_agents(now);
         let has_agent = |region: &Region| with_agents.contains(region);
         let (mut down, mut unknown) = (Vec::new(), Vec::new());
-        for monitor in directory.compact_monitors() {
+        for monitor in directory.monitors() {
             let Some(view) = views.get(&monitor.id) else {
                 continue;
             };

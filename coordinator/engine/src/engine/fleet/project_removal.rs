@@ -28,7 +28,7 @@ impl ProjectFleet<'_> {
         let contents = self.removable_contents(force, now)?;
         let (monitors, heartbeats, channels, agents) = {
             let directory = self.directory.read();
-            let monitors: Vec<_> = directory.compact_monitors().cloned().collect();
+            let monitors: Vec<_> = directory.monitors().cloned().collect();
             let heartbeats: Vec<_> = directory.heartbeats().cloned().collect();
             let channels: Vec<Channel> = directory.channels().values().cloned().collect();
             let agents: Vec<AgentId> = directory.agents().keys().copied().collect();
@@ -164,11 +164,7 @@ fn deletions(directory: &Directory) -> Vec<Change> {
         Change::RemoveProject(project),
         Change::RemovePingKey(project),
     ];
-    changes.extend(
-        directory
-            .compact_monitors()
-            .map(|it| Change::RemoveMonitor(it.id)),
-    );
+    changes.extend(directory.monitors().map(|it| Change::RemoveMonitor(it.id)));
     changes.extend(
         directory
             .heartbeats()

@@ -89,7 +89,7 @@ impl ProjectFleet<'_> {
 
     /// Sends the agents new assignments for the project's monitors, whose address policy has changed.
     async fn reassign_monitors(&mut self, now: Time) -> Result<(), Failure> {
-        let monitors: Vec<_> = self.directory.read().compact_monitors().cloned().collect();
+        let monitors: Vec<_> = self.directory.read().monitors().cloned().collect();
         let reassigned = self.assignments.reassign(&monitors, &[], now);
         if !reassigned.changes.is_empty() {
             self.commit(reassigned.changes.clone()).await?;

@@ -88,7 +88,7 @@ impl Fleet {
         let cached = self.context.outvoted.read().clone();
         for (id, regions) in cached {
             let project = self.context.projects.owner(&Key::Monitor(id));
-            let Some(monitor) = project.directory.read().compact_by_id(id).cloned() else {
+            let Some(monitor) = project.directory.read().monitor_by_id(id).cloned() else {
                 continue;
             };
             let found = regions.into_iter().map(|one| Outvoted {
@@ -337,7 +337,7 @@ impl ProjectFleet<'_> {
     }
 
     fn unknown_in(&self, region: &Region) -> Vec<String> {
-        let mut monitors: Vec<_> = self.directory.read().compact_monitors().cloned().collect();
+        let mut monitors: Vec<_> = self.directory.read().monitors().cloned().collect();
         monitors.retain(|one| one.spec.regions.contains(region));
         let statuses = self.project.statuses.read();
         monitors.retain(|one| statuses.get(&one.id).map(|it| it.status) == Some(Status::Unknown));

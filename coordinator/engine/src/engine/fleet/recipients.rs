@@ -131,10 +131,10 @@ impl ProjectFleet<'_> {
         let members = health
             .iter()
             .flat_map(|it| it.unjudged.groups.members(incident.id));
-        let members = members.filter_map(|id| directory.compact_by_id(id));
+        let members = members.filter_map(|id| directory.monitor_by_id(id));
         let mut monitors: Vec<_> = members.take(limit).cloned().collect();
         if monitors.is_empty() {
-            let find = |name: &String| directory.compact_named(&Name::parse(name).ok()?);
+            let find = |name: &String| directory.monitor_named(&Name::parse(name).ok()?);
             monitors.extend(names.iter().filter_map(find).take(limit).cloned());
         }
         Some(monitors)

@@ -182,7 +182,7 @@ impl ProjectFleet<'_> {
         {
             let directory = project.directory.read();
             let users = directory
-                .compact_monitors()
+                .monitors()
                 .filter(|m| m.spec.regions.contains(region));
             let count = users.count();
             if count > 0 {
@@ -209,7 +209,7 @@ impl ProjectFleet<'_> {
         let elsewhere = self.use_by_other_projects(region);
         let directory = self.directory.read();
         let monitors = directory
-            .compact_monitors()
+            .monitors()
             .filter(|m| m.spec.regions.contains(region));
         let monitors: Vec<String> = monitors.map(|m| m.spec.name.to_string()).collect();
         let agents = directory.agents().values();

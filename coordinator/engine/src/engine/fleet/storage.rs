@@ -36,9 +36,7 @@ impl Handle {
     pub fn storage_snapshot(&self) -> Snapshot {
         let (routing, incidents) = (self.project.routing(), self.incidents(true));
         let directory = self.directory.read();
-        let monitors = directory
-            .compact_monitors()
-            .map(|it| ("monitor", &it.spec.name));
+        let monitors = directory.monitors().map(|it| ("monitor", &it.spec.name));
         let heartbeats = directory.heartbeats();
         let objects = monitors
             .chain(heartbeats.map(|it| ("heartbeat", &it.spec.name)))
@@ -132,7 +130,7 @@ impl Handle {
         };
         let cause = report.cause(|id| {
             let directory = self.directory.read();
-            Some(directory.compact_by_id(id)?.spec.name.to_string())
+            Some(directory.monitor_by_id(id)?.spec.name.to_string())
         });
         self.fleet(move |fleet| Box::pin(fleet.resolve_outage(cause, resumed)))
             .await?;

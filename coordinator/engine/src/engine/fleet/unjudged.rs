@@ -125,7 +125,7 @@ impl ProjectFleet<'_> {
         let context = &self.fleet.context;
         let watch = &mut self.fleet.health.of(&self.project).unjudged;
         for (&id, entry) in found {
-            let monitor = self.directory.read().compact_by_id(id).cloned();
+            let monitor = self.directory.read().monitor_by_id(id).cloned();
             let Some((monitor, view)) = monitor.zip(views.get(&id)) else {
                 continue;
             };
@@ -240,7 +240,7 @@ impl ProjectFleet<'_> {
         let with_agents = directory.regions_with_agents(now);
         let unreported = self.project.unreported.read().clone();
         for (&id, view) in views {
-            let Some(spec) = directory.compact_by_id(id).map(|it| &it.spec) else {
+            let Some(spec) = directory.monitor_by_id(id).map(|it| &it.spec) else {
                 continue;
             };
             // A blind region has its own incident.
@@ -291,7 +291,7 @@ impl ProjectFleet<'_> {
         let directory = self.directory.read();
         let groups = &mut self.fleet.health.of(&self.project).unjudged.groups;
         for (&id, view) in views {
-            let Some(monitor) = directory.compact_by_id(id).filter(|_| !groups.contains(id)) else {
+            let Some(monitor) = directory.monitor_by_id(id).filter(|_| !groups.contains(id)) else {
                 continue;
             };
             for (required, incident) in &incidents {
@@ -317,7 +317,7 @@ impl ProjectFleet<'_> {
         groups.remove_outdated(|id, incident, reported_at| {
             let directory = project.directory.read();
             let edited = directory
-                .compact_by_id(id)
+                .monitor_by_id(id)
                 .filter(|it| it.updated_at > reported_at);
             edited.is_some_and(|monitor| {
                 let audience = Audience::of(&monitor.spec, &routing, now);

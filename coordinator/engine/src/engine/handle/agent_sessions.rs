@@ -159,7 +159,7 @@ impl Handle {
     pub fn is_checked_from(&self, monitor: MonitorId, region: &Region) -> bool {
         let project = self.context.projects.owner(&Key::Monitor(monitor));
         let directory = project.directory.read();
-        let monitor = directory.compact_by_id(monitor);
+        let monitor = directory.monitor_by_id(monitor);
         monitor.is_some_and(|monitor| monitor.spec.regions.contains(region))
     }
 

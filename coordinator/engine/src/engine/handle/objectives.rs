@@ -116,7 +116,7 @@ impl Handle {
     async fn membership(&self, objectives: &[Objective]) -> Membership {
         let (monitors, heartbeats): (Vec<_>, Vec<_>) = {
             let directory = self.directory.read();
-            let monitors = directory.compact_monitors().cloned();
+            let monitors = directory.monitors().cloned();
             (
                 monitors.collect(),
                 directory.heartbeats().cloned().collect(),

@@ -176,7 +176,7 @@ impl Handle {
         let directory = self.directory.read();
         let regions: Vec<Region> = directory.usable_region_ids();
         let channels = directory.channel_names();
-        let replaced = replaces.and_then(|name| directory.compact_named(name));
+        let replaced = replaces.and_then(|name| directory.monitor_named(name));
         let stored = replaced.map_or(&[][..], |it| &it.spec.regions);
         let draft = &*directory.default_regions().apply(draft, stored);
         draft.check(&Known {

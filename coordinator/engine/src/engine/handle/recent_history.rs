@@ -36,7 +36,7 @@ impl Handle {
     ) -> Result<HashMap<MonitorId, bool>, CommandError> {
         let mut all = expiring(&self.owners, ids).await?;
         let directory = self.directory.read();
-        all.retain(|id, _| directory.compact_by_id(*id).is_some());
+        all.retain(|id, _| directory.monitor_by_id(*id).is_some());
         Ok(all)
     }
 

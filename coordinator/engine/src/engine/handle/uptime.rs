@@ -41,7 +41,7 @@ impl Handle {
     #[must_use]
     pub fn watched(&self, reference: &str) -> Option<Watched> {
         let directory = self.directory.read();
-        let monitor = directory.compact_monitor(reference);
+        let monitor = directory.monitor(reference);
         let monitor = monitor.map(|one| (one.id, &one.spec.name, one.created_at));
         let heartbeat = || {
             let one = directory.heartbeat(reference)?;

@@ -14,7 +14,7 @@ use crate::engine::reroutes::has_current_routes;
 impl MonitorEntry {
     /// Whether the owner has received the monitor's last edit.
     pub(super) fn is_current(&self, directory: &Directory) -> bool {
-        let saved = directory.compact_by_id(self.monitor.id);
+        let saved = directory.monitor_by_id(self.monitor.id);
         saved.is_none_or(|saved| saved.spec == self.monitor.spec)
     }
 

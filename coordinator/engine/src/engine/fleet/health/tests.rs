@@ -186,7 +186,7 @@ impl World {
     ) -> Vec<CheckResult> {
         let (engine, started) = (self.project(project), self.fixture.now());
         let directory = engine.directory().read();
-        let monitors = directory.compact_monitors();
+        let monitors = directory.monitors();
         let monitors = monitors.filter(|it| it.spec.regions.contains(&region(name)));
         monitors
             .map(|monitor| CheckResult {

@@ -231,15 +231,15 @@ fn outage_candidates(
     let failing = statuses
         .iter()
         .filter(|(_, it)| it.status == Status::Unknown && it.failing)
-        .filter_map(|(id, _)| directory.compact_by_id(*id));
+        .filter_map(|(id, _)| directory.monitor_by_id(*id));
     let unreported = project.unreported.read();
     let unreported = unreported
         .iter()
         .filter(|(_, it)| **it != Unreported::Unevaluated)
-        .filter_map(|(id, _)| directory.compact_by_id(*id));
+        .filter_map(|(id, _)| directory.monitor_by_id(*id));
     let reported = reported
         .iter()
-        .filter_map(|name| directory.compact_named(&Name::parse(name).ok()?));
+        .filter_map(|name| directory.monitor_named(&Name::parse(name).ok()?));
     failing
         .chain(unreported)
         .chain(reported)

@@ -113,7 +113,7 @@ impl World {
         for _ in 0..seconds / 5 {
             let results = {
                 let directory = self.fixture.engine.directory.read();
-                let names = directory.compact_monitors().map(|it| it.spec.name.as_str());
+                let names = directory.monitors().map(|it| it.spec.name.as_str());
                 names.map(|name| (name.to_owned(), outcome(name))).collect()
             };
             self.send("a", self.agent, results).await;

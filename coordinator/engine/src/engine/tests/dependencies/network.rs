@@ -204,7 +204,7 @@ impl Network {
 
     fn monitors(&self) -> Vec<Arc<Monitor>> {
         let directory = self.fixture.engine.directory().read();
-        let active = directory.compact_monitors().filter(|it| !it.paused);
+        let active = directory.monitors().filter(|it| !it.paused);
         active.map(|it| Arc::new(it.expand())).collect()
     }
 
