@@ -105,7 +105,7 @@ impl Process {
             tracing::warn!(%doubt, "links to the web UI may not work");
         }
         vigilmon_runtime::proxy::log_settings(&options.proxy, "notifications");
-        let hosts = Arc::new(Hosts::new(&public_url, Some(http)));
+        let hosts = Arc::new(Hosts::new(&public_url));
         let counters = Arc::<HttpMetrics>::default();
         let servers = Supervisor::new(CancellationToken::new());
         let configured = options.http_certificate.clone();

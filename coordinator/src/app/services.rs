@@ -41,7 +41,7 @@ pub(super) struct ServiceBuilder {
 impl ServiceBuilder {
     pub(super) async fn build(&self, settings: &Effective) -> anyhow::Result<Services> {
         let (process, options) = (&self.process, &self.process.options);
-        let hosts = Hosts::new(&settings.public_url, None);
+        let hosts = Hosts::new(&settings.public_url);
         let hosts = Arc::new(hosts.with_origin(settings.operator_origin.as_ref()));
         let site = self.site(settings, &hosts);
         let gateway = self.gateway(settings, &site);

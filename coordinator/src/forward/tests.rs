@@ -13,7 +13,7 @@ use super::*;
 const NOW: Time = Time::from_secs(0);
 
 fn without_leader() -> Dispatcher {
-    let hosts = Hosts::new(&"http://localhost".parse().unwrap(), None);
+    let hosts = Hosts::new(&"http://localhost".parse().unwrap());
     Dispatcher::new(Arc::new(hosts), BasePath::default(), Arc::default(), NOW)
 }
 

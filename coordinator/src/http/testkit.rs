@@ -97,7 +97,7 @@ impl Fixture {
             .local_addr()
             .expect("the listener has a local address");
         let pings = Pings::new(engine.clone(), key.clone());
-        let hosts = Hosts::new(&PUBLIC_URL.parse().expect("a URL"), None);
+        let hosts = Hosts::new(&PUBLIC_URL.parse().expect("a URL"));
         let pages = PublicPages::new(
             engine.clone().into(),
             key.clone(),

@@ -1,6 +1,6 @@
 //! The client's address, and validation of the `Host` header against DNS rebinding.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use askama::Template;
 use axum::extract::Request;
@@ -19,6 +19,8 @@ pub struct Peer(pub IpAddr);
 pub struct KnownHost;
 
 /// The allowed hosts: `localhost`, any IP address, and those of the public URL and the operator's origin.
+///
+/// Behind NAT or a published container port, clients use an IP address that this process cannot know.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Hosts {
     public: String,
@@ -27,10 +29,8 @@ pub struct Hosts {
 }
 
 impl Hosts {
-    /// The listen address has no effect. Behind NAT or a published container port, clients use an IP
-    /// address that this process cannot know.
     #[must_use]
-    pub fn new(public_url: &Url, _listen: Option<SocketAddr>) -> Self {
+    pub fn new(public_url: &Url) -> Self {
         let public = public_url.host_str().unwrap_or("localhost").to_owned();
         Self {
             public,
@@ -105,7 +105,7 @@ mod tests {
     #[test]
     fn only_ip_addresses_and_known_hostnames_are_served() {
         let public = Url::parse("https://status.example.org:8443/").unwrap();
-        let hosts = Hosts::new(&public, "10.1.2.3:8440".parse().ok());
+        let hosts = Hosts::new(&public);
         for good in [
             "localhost:8440",
             "127.0.0.1",

@@ -354,7 +354,7 @@ async fn an_invalid_badge_period_is_rejected_with_a_reason() {
 
 fn public_pages(fixture: &Fixture) -> PublicPages {
     let url = "http://127.0.0.1:8440";
-    let hosts = Arc::new(Hosts::new(&url.parse().unwrap(), None));
+    let hosts = Arc::new(Hosts::new(&url.parse().unwrap()));
     let (access, key) = (fixture.engine.clone().into(), fixture.key.clone());
     PublicPages::new(access, key, None, url, hosts, CancellationToken::new())
 }
