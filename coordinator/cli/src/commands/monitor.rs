@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use vigilmon_common::monitor::CHECK_TYPES;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
+use vigilmon_common::redact;
 use vigilmon_common::time::Time;
 use vigilmon_proto::keys::MONITOR;
 use vigilmon_proto::v1;
@@ -359,10 +360,8 @@ fn warn_of_fragment(flags: &Flags<v1::MonitorSpec>, url: Option<&str>) {
 /// Rejects a positional target that is not an HTTP URL.
 fn check_bare_url(target: &str) -> Result<(), Failure> {
     if !target.contains("://") {
-        let hint =
-            format!("use http://{target} or https://{target}, or --tcp to check only a port");
         let message = "a URL must start with http:// or https://";
-        return Err(Failure::usage(message, hint));
+        return Err(Failure::usage(message, scheme_hint(target)));
     }
     // Such as `postgresql://` or `rediss://`. The URL may contain a password.
     match CHECK_TYPES.iter().find(|name| target.starts_with(**name)) {
@@ -372,6 +371,11 @@ fn check_bare_url(target: &str) -> Result<(), Failure> {
         )),
         _ => Ok(()),
     }
+}
+
+fn scheme_hint(target: &str) -> String {
+    let shown = redact::url_like(target);
+    format!("use http://{shown} or https://{shown}, or --tcp to check only a port")
 }
 
 fn http_spec(url: &str) -> v1::MonitorSpec {
@@ -584,4 +588,23 @@ async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<
         ));
     }
     Ok(exit::DONE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hint_for_a_missing_scheme_masks_the_login() {
+        assert!(scheme_hint("a.test:81/p").contains("https://a.test:81/p,"));
+        for login in [
+            "me:hunter2",
+            "http:/me:hunter2",
+            "me:hunter#2",
+            "me:2/hunter",
+        ] {
+            let hint = scheme_hint(&format!("{login}@a.test/p"));
+            assert!(!hint.contains("hunter"), "{hint}");
+        }
+    }
 }

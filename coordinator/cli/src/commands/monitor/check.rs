@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use tokio_stream::StreamExt;
 use vigilmon_common::certificate;
 use vigilmon_common::quorum::{Policy, Quorum};
+use vigilmon_common::redact;
 use vigilmon_proto::convert::monitor::draft_from_wire;
 use vigilmon_proto::v1;
 
@@ -27,7 +28,7 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, format: Format) -> Re
     let url = target.filter(|target| target.contains("://"));
     let parsed = read_new(&args.flags, url);
     if let (Some(target), Some(kind)) = (target, args.flags.kind()) {
-        let kind = kind.name();
+        let (kind, target) = (kind.name(), redact::url_like(target));
         let hint = format!("remove `{target}` to run an unsaved {kind} check, or remove {kind}");
         return Err(Failure::usage("more than one target specified", hint));
     }
