@@ -18,8 +18,8 @@ const BOM: char = '\u{feff}';
 pub enum InvalidText {
     /// Invalid UTF-8, most often Windows-1252 or Latin-1, or invalid UTF-16.
     #[error(
-        "is not valid UTF-8 or UTF-16 (line {line}, column {column}), and may be Windows-1252; \
-         save it as UTF-8"
+        "is not valid UTF-8 or UTF-16 (line {line}, column {column}), and may be Windows-1252 or \
+         truncated; save it as UTF-8"
     )]
     Encoding {
         /// From 1.
@@ -56,6 +56,12 @@ impl InvalidText {
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, InvalidText> {
     // A BOM overrides UTF-8, so this also decodes UTF-16.
     let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    // This comes first, because UTF-16 without a BOM is often invalid UTF-8 too.
+    if let Some(at) = text.find('\0') {
+        return Err(InvalidText::Binary {
+            line: line_of(&text[..at]),
+        });
+    }
     if is_malformed {
         let before = text
             .split(char::REPLACEMENT_CHARACTER)
@@ -67,12 +73,7 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, InvalidText> {
             column: last_line.chars().count() + 1,
         });
     }
-    match text.find('\0') {
-        Some(at) => Err(InvalidText::Binary {
-            line: line_of(&text[..at]),
-        }),
-        None => Ok(text),
-    }
+    Ok(text)
 }
 
 /// The one-based line number at the end of `before`.
@@ -303,6 +304,7 @@ mod tests {
         for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
             let error = decode(&utf16("a: 1\n", bytes)).unwrap_err();
             assert_eq!(error, InvalidText::Binary { line: 1 });
+            assert_eq!(decode(&utf16("a: Büro\n", bytes)), Err(error));
             let message = error.to_string();
             assert!(message.contains("without a byte order mark"), "{message}");
         }
