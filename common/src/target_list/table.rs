@@ -214,8 +214,8 @@ fn unit(column: Column, title: &str, index: usize, records: &[Record], list: &mu
             list.warnings.push(warning);
         }
         Some(_) => list.notes.push(format!(
-            "numbers in the column `{title}` are read as seconds; for minutes, rename it to \
-             `{title} (min)`"
+            "numbers in the column `{title}` are read as seconds; for another unit, rename it to \
+             `{title} (ms)` or `{title} (min)`"
         )),
         None => {}
     }

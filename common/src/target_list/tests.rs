@@ -131,3 +131,9 @@ fn an_ambiguous_interval_affects_only_its_row() {
     let list = parse(&format!("url,interval (min)\n{rows}")).unwrap();
     assert!(list.rows.iter().all(|row| row.entry.is_ok()), "{list:?}");
 }
+
+#[test]
+fn the_note_about_seconds_also_offers_milliseconds() {
+    let list = parse("name,url,Timeout\na,http://a/,2500\nb,http://b/,500\n").unwrap();
+    assert!(list.notes[0].contains("`Timeout (ms)`"), "{list:?}");
+}
