@@ -50,8 +50,9 @@ pub struct Row {
     pub name: String,
     /// The settings, or the reason why the row is invalid.
     pub entry: Result<Entry, String>,
-    /// Whether it has a value in a column that is not imported. The list has the warning.
-    pub loses_values: bool,
+    /// Whether it has a value in a column that is not imported, or a number whose unit is doubtful.
+    /// The list has the warning.
+    pub is_inexact: bool,
 }
 
 /// Parses a list or a table.
@@ -107,7 +108,7 @@ impl List {
             line,
             name,
             entry,
-            loses_values: false,
+            is_inexact: false,
         });
         Ok(&mut self.rows[index])
     }

@@ -96,10 +96,11 @@ pub(super) fn read(text: &str, header: &Header, list: &mut List) -> Result<(), S
         }
     }
     let records = records(&text[start..], header);
-    let mut cells = Cells::default();
+    let (mut cells, mut doubtful) = (Cells::default(), Vec::new());
     for (column, index) in positions.iter().filter(|(it, _)| it.is_duration()) {
-        let unit = unit(*column, &header.titles[*index], *index, &records, list);
+        let (unit, is_doubtful) = unit(*column, &header.titles[*index], *index, &records, list);
         cells.units.insert(*column, unit);
+        doubtful.extend(is_doubtful.then_some(*column));
     }
     let interval_title = positions
         .get(&Column::Interval)
@@ -134,7 +135,9 @@ pub(super) fn read(text: &str, header: &Header, list: &mut List) -> Result<(), S
         let is_heartbeat = entry.as_ref().is_ok_and(|it| it.check.is_none());
         let ambiguity = unitless_title.and_then(|title| ambiguity(&cells, title, is_heartbeat));
         let row = list.add(*line, name, ambiguity.map_or(entry, Err))?;
-        row.loses_values = loses_values;
+        let is_number =
+            |column: &Column| cells.get(*column).and_then(super::entry::number).is_some();
+        row.is_inexact = loses_values || doubtful.iter().any(is_number);
     }
     for index in filled {
         let message = match header.titles[index].as_str() {
@@ -175,17 +178,24 @@ fn is_ambiguous(interval: f64) -> bool {
     interval > 0.0 && interval < SECONDS_MIN
 }
 
-/// The milliseconds that a number without a unit stands for in a duration column.
-fn unit(column: Column, title: &str, index: usize, records: &[Record], list: &mut List) -> u32 {
+/// The milliseconds that a number without a unit stands for in a duration column, and whether the
+/// numbers of the column suggest different units.
+fn unit(
+    column: Column,
+    title: &str,
+    index: usize,
+    records: &[Record],
+    list: &mut List,
+) -> (u32, bool) {
     if let Some((_, Some(unit))) = Column::titled(title) {
-        return unit;
+        return (unit, false);
     }
     let numbers = records.iter().filter_map(|(line, record)| {
         let number = super::entry::number(unquoted(record.as_ref().ok()?.get(index)?))?;
         (number > 0.0).then_some((line, number))
     });
     let (mut first, mut are_thousands, mut may_be_minutes) = (None, true, false);
-    let mut like_millis = None;
+    let (mut like_millis, mut may_be_seconds) = (None, false);
     for (line, number) in numbers {
         if column == Column::Interval && is_ambiguous(number) {
             may_be_minutes = true;
@@ -194,6 +204,7 @@ fn unit(column: Column, title: &str, index: usize, records: &[Record], list: &mu
         first = first.or(Some((line, number)));
         let is_thousands = number % 1_000.0 == 0.0;
         are_thousands &= is_thousands;
+        may_be_seconds |= column == Column::Interval && is_ambiguous(number / 1_000.0);
         if is_thousands && !is_ambiguous(number / 1_000.0) {
             like_millis = like_millis.or(Some((line, number)));
         }
@@ -207,7 +218,7 @@ fn unit(column: Column, title: &str, index: usize, records: &[Record], list: &mu
         Some((line, number)) if are_thousands => {
             let warning = both_readings(title, *line, number, [MILLISECONDS, SECONDS]);
             list.warnings.push(warning);
-            return 1;
+            return (1, may_be_seconds);
         }
         Some((line, number)) if like_millis.is_some() => {
             let warning = both_readings(title, *line, number, [SECONDS, MILLISECONDS]);
@@ -219,7 +230,7 @@ fn unit(column: Column, title: &str, index: usize, records: &[Record], list: &mu
         )),
         None => {}
     }
-    1_000
+    (1_000, may_be_minutes || like_millis.is_some())
 }
 
 /// The warning about a number that is read in the first unit, but can have the second.

@@ -137,3 +137,19 @@ fn the_note_about_seconds_also_offers_milliseconds() {
     let list = parse("name,url,Timeout\na,http://a/,2500\nb,http://b/,500\n").unwrap();
     assert!(list.notes[0].contains("`Timeout (ms)`"), "{list:?}");
 }
+
+#[test]
+fn a_number_is_inexact_if_its_column_suggests_different_units() {
+    for (first, second, expected) in [
+        ("60000", "45500", true),
+        ("36000", "3000", true),
+        ("60", "5", true),
+        ("1m", "5", false),
+        ("60000", "120000", false),
+        ("60", "300", false),
+    ] {
+        let text = format!("url,interval\nhttp://a/,{first}\nhttp://b/,{second}\n");
+        let list = parse(&text).unwrap();
+        assert_eq!(list.rows[0].is_inexact, expected, "{text}");
+    }
+}

@@ -25,7 +25,7 @@ pub(super) fn import(text: &str) -> Result<Import, String> {
                 continue;
             }
         };
-        object.loses_values = row.loses_values;
+        object.is_inexact = row.is_inexact;
         // Later validation does not know the line.
         if object.kind == Kind::Monitor {
             limits::apply(&mut object);

@@ -134,8 +134,8 @@ pub(crate) struct Object {
     pub(super) references: Vec<(&'static str, Id)>,
     pub(super) entries: Vec<PageEntry>,
     pub(super) warnings: Vec<String>,
-    /// Whether it lost a value that only a warning about the whole import reports.
-    pub(super) loses_values: bool,
+    /// Whether it has a lost or doubtful value that only a warning about the whole import reports.
+    pub(super) is_inexact: bool,
     /// Why it is not imported.
     pub(super) skipped: Option<String>,
 }
@@ -159,7 +159,7 @@ impl Object {
             references: Vec::new(),
             entries: Vec::new(),
             warnings: Vec::new(),
-            loses_values: false,
+            is_inexact: false,
             skipped: None,
         }
     }

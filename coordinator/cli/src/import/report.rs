@@ -63,7 +63,7 @@ impl Report {
     pub(crate) fn summary(&self) -> String {
         let (mut exact, mut changed, mut skipped) = (0, 0, 0);
         for check in self.checks() {
-            let is_exact = check.warnings.is_empty() && !check.loses_values;
+            let is_exact = check.warnings.is_empty() && !check.is_inexact;
             match (check.is_imported(), is_exact) {
                 (true, true) => exact += 1,
                 (true, false) => changed += 1,
