@@ -4,7 +4,7 @@
 use url::{ParseError, Url};
 
 /// The remedy for reserved characters in a login.
-const ESCAPES: &str = "encode the username and password, using %40 for @, %2F for /, %3F for ?, %23 for # and %25 for %";
+const ESCAPES: &str = "encode the username and password, using %40 for @, %2F for /, %3F for ?, %23 for #, %5C for \\ and %25 for %";
 
 /// The warning about such a URL of a monitor. It can also be valid, so it is not rejected.
 pub const MISREAD_LOGIN: &str = "the `@` in the URL is not read as the end of a login, so the text \
@@ -30,24 +30,31 @@ pub fn has_misread_login(url: &str) -> bool {
 /// URL that cannot have an `@` after its host. Neither quotes the URL.
 #[must_use]
 pub fn login_defect(url: &str) -> Option<(String, &'static str)> {
-    let (login, _) = url.split_once("://")?.1.rsplit_once('@')?;
-    let sign = login.chars().find(|c| matches!(c, '/' | '?' | '#'))?;
+    let sign = sign_in_login(url, "/?#")?;
     Some((
         format!("contains `{sign}` in the username or password"),
         ESCAPES,
     ))
 }
 
+/// The first of `signs` between the scheme and the last `@`.
+fn sign_in_login(url: &str, signs: &str) -> Option<char> {
+    let (login, _) = url.split_once("://")?.1.rsplit_once('@')?;
+    login.chars().find(|c| signs.contains(*c))
+}
+
 /// Like [`login_defect`], for a URL whose path or query can have an `@`.
 #[must_use]
 pub fn web_login_defect(url: &str) -> Option<(String, String)> {
-    let (message, remedy) = login_defect(url)?;
+    // In a web URL, a backslash is read as `/`.
+    let sign = sign_in_login(url, "/?#\\")?;
     let otherwise = match Url::parse(url) {
         Err(ParseError::InvalidPort) => "use a port from 1 to 65535",
         _ if has_misread_login(url) => "write `@` as %40",
         _ => return None,
     };
-    let remedy = format!("if the URL has a login, {remedy}; otherwise {otherwise}");
+    let message = format!("has an ambiguous `@`, because it follows `{sign}`");
+    let remedy = format!("if the URL has a login, {ESCAPES}; otherwise {otherwise}");
     Some((message, remedy))
 }
 
@@ -67,6 +74,24 @@ fn split_authority(text: &str) -> (&str, &str) {
 mod tests {
     use super::*;
     use crate::monitor::{HttpDraft, KindDraft, WsDraft};
+
+    #[test]
+    fn the_error_names_the_character_without_assuming_a_login() {
+        for (url, sign) in [
+            ("http://host:81/hook/a@b", '/'),
+            (r"http://me:x\y@host/", '\\'),
+        ] {
+            let (message, remedy) = web_login_defect(url).unwrap();
+            assert_eq!(
+                message,
+                format!("has an ambiguous `@`, because it follows `{sign}`")
+            );
+            assert!(
+                remedy.contains("%2F for /") && remedy.contains("%5C"),
+                "{remedy}"
+            );
+        }
+    }
 
     #[test]
     fn only_a_url_that_looks_like_a_login_gets_a_warning() {

@@ -311,7 +311,7 @@ fn an_unencoded_password_is_reported_without_its_text() {
         check.options.set("url", "https://me:hunter/2@a.test/");
         import.add(check);
         let warnings = finish(import).warnings.concat();
-        let cause = "contains `/` in the username or password";
+        let cause = "ambiguous `@`, because it follows `/`";
         assert_eq!(warnings.matches(cause).count(), 3, "{warnings}");
         assert!(!warnings.contains("topic"), "{warnings}");
         assert!(!warnings.contains("hunter"), "{warnings}");

@@ -176,7 +176,7 @@ fn an_unencoded_password_gets_one_error_unless_the_url_is_unchanged() {
         let url = format!("https://{login}@example.com/topic");
         for input in [webhook(&url, "", &[]), ntfy(&url)] {
             let error = seal(&input, None).unwrap_err();
-            let cause = format!("contains `{sign}` in the username or password");
+            let cause = format!("ambiguous `@`, because it follows `{sign}`");
             assert!(
                 error.contains(&cause) && !error.contains("hunter"),
                 "{error}"
