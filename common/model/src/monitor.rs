@@ -33,7 +33,9 @@ pub use fields::{description_field, fields, labels_field, notify_field, runbook_
 pub(crate) use invert::missing_capability;
 pub use invert::{INVERT, display_target};
 pub use kind::*;
-pub use misread_login::{MISREAD_LOGIN, has_misread_login, login_defect, web_login_defect};
+pub use misread_login::{
+    MISREAD_LOGIN, has_login_in_fragment, has_misread_login, login_defect, web_login_defect,
+};
 pub use status_set::StatusSet;
 
 /// The validated configuration of a monitor.

@@ -60,7 +60,8 @@ pub fn web_login_defect(url: &str) -> Option<(String, String)> {
 
 /// Whether such an `@` is in a fragment that directly follows the port. The fragment is not stored,
 /// so no warning could report it.
-pub(super) fn has_login_in_fragment(url: &str) -> bool {
+#[must_use]
+pub fn has_login_in_fragment(url: &str) -> bool {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let (_, tail) = split_authority(rest);
     tail.starts_with('#') && !tail.starts_with("#/") && has_misread_login(url)

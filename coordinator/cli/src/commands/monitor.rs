@@ -2,7 +2,7 @@
 
 use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value, json};
-use vigilmon_common::monitor::CHECK_TYPES;
+use vigilmon_common::monitor::{CHECK_TYPES, has_login_in_fragment};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
 use vigilmon_common::redact;
@@ -349,12 +349,17 @@ fn read_new(flags: &Flags<v1::MonitorSpec>, url: Option<&str>) -> ParsedFlags<v1
 /// A fragment is not stored, so the coordinator's warnings cannot mention it.
 fn warn_of_fragment(flags: &Flags<v1::MonitorSpec>, url: Option<&str>) {
     let url = url.or(flags.text("http"));
-    if url.is_some_and(|url| url.trim().trim_end_matches('#').contains('#')) {
+    if url.is_some_and(has_ignored_fragment) {
         output::note(
             "warning: ignored the part of the URL after `#`, which is never sent to the server; \
              write a literal `#` as %23",
         );
     }
+}
+
+/// A URL whose `#` is probably in the password is rejected, so no part of it is ignored.
+fn has_ignored_fragment(url: &str) -> bool {
+    url.trim().trim_end_matches('#').contains('#') && !has_login_in_fragment(url)
 }
 
 /// Rejects a positional target that is not an HTTP URL.
@@ -593,6 +598,12 @@ async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_hash_in_a_password_is_not_an_ignored_fragment() {
+        assert!(has_ignored_fragment("http://a.test:81/p#top"));
+        assert!(!has_ignored_fragment("http://me:hunter#2@a.test/p"));
+    }
 
     #[test]
     fn the_hint_for_a_missing_scheme_masks_the_login() {
