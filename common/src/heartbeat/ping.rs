@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::net::IpAddr;
-use std::str::FromStr;
 
 use vigilmon_model::id::MonitorId;
 use vigilmon_model::text::{Lookalike, truncate_chars};
@@ -74,13 +73,6 @@ vigilmon_model::keyword_enum! {
         Head = "HEAD";
         Post = "POST";
         Put = "PUT";
-    }
-}
-
-impl FromStr for Method {
-    type Err = ();
-    fn from_str(text: &str) -> Result<Self, ()> {
-        Self::from_name(text).ok_or(())
     }
 }
 

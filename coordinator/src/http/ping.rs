@@ -384,7 +384,7 @@ fn sender(peer: IpAddr, headers: &HeaderMap) -> IpAddr {
 }
 
 fn method(of: &http::Method) -> Option<Method> {
-    of.as_str().parse().ok()
+    Method::from_name(of.as_str())
 }
 
 /// The `User-Agent` header, truncated and without control characters.
