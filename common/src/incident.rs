@@ -44,7 +44,7 @@ pub(crate) mod snapshot;
 mod up_spans;
 
 pub use dependencies::{Confirmation, Dependencies, Hold, HoldPhase};
-pub use filter::{IncidentFilter, SearchPeriod};
+pub use filter::IncidentFilter;
 pub use jumps::Jumps;
 pub use latest::Latest;
 pub use log::{ActionKind, IncidentLog, IncidentLogOf, Refusal};

@@ -33,9 +33,7 @@ impl IncidentFilter {
     pub fn matches(&self, incident: &Incident) -> bool {
         self.accepts(incident.status)
             && self.matches_subject(&incident.subject)
-            && self
-                .period()
-                .overlaps(incident.started_at, incident.ended_at)
+            && self.overlaps(incident.started_at, incident.ended_at)
     }
 
     /// Whether incidents with this status can match.
@@ -45,7 +43,9 @@ impl IncidentFilter {
             && !(self.open_only && status == IncidentStatus::Resolved)
     }
 
-    fn matches_subject(&self, subject: &Subject) -> bool {
+    /// Whether an incident with this subject can match.
+    #[must_use]
+    pub fn matches_subject(&self, subject: &Subject) -> bool {
         match subject {
             Subject::Monitor(facts) => {
                 self.monitor.is_none_or(|id| id == facts.id)
@@ -55,30 +55,9 @@ impl IncidentFilter {
         }
     }
 
-    /// The period that an incident must overlap.
+    /// Whether the period overlaps an incident with this start and end.
     #[must_use]
-    pub const fn period(&self) -> SearchPeriod {
-        SearchPeriod {
-            since: self.since,
-            until: self.until,
-        }
-    }
-}
-
-/// The period of an [`IncidentFilter`], which a store can test without decoding a whole incident.
-/// The default is unbounded.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct SearchPeriod {
-    /// The start.
-    pub since: Option<Time>,
-    /// The exclusive end.
-    pub until: Option<Time>,
-}
-
-impl SearchPeriod {
-    /// Whether it overlaps an incident with this start and end.
-    #[must_use]
-    pub fn overlaps(self, start: Time, end: Option<Time>) -> bool {
+    pub fn overlaps(&self, start: Time, end: Option<Time>) -> bool {
         // An incident without a duration belongs to the period in which it started.
         let reaches = |since| start >= since || end.is_none_or(|end| end > since);
         self.since.is_none_or(reaches) && self.until.is_none_or(|until| start < until)

@@ -3,12 +3,13 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use vigilmon_common::heartbeat::{PINGS_KEPT, Ping};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
-use vigilmon_common::incident::{Incident, SearchPeriod};
+use vigilmon_common::incident::{Incident, IncidentFilter};
 use vigilmon_common::name::Region;
 use vigilmon_common::response_times::HOUR;
 use vigilmon_common::result::{CheckResult, Run};
@@ -109,15 +110,13 @@ pub(super) fn ring_index(ping: &Ping) -> u8 {
 }
 
 /// A query for a project's archived incidents.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct IncidentQuery {
     pub project: ProjectId,
-    /// `None` matches all monitors, and system incidents.
-    pub monitor: Option<MonitorId>,
     /// When the coordinator opened them. Only this range of keys is scanned.
     pub decided: Span,
-    /// Incidents outside this period do not count toward the limit.
-    pub period: SearchPeriod,
+    /// Its monitor, period and labels apply before the limit. Its statuses are ignored.
+    pub filter: Arc<IncidentFilter>,
     pub limit: usize,
 }
 
@@ -127,12 +126,11 @@ impl IncidentQuery {
     pub fn all(project: ProjectId) -> Self {
         Self {
             project,
-            monitor: None,
             decided: Span {
                 from: Time::EPOCH,
                 to: Time::FAR_FUTURE,
             },
-            period: SearchPeriod::default(),
+            filter: Arc::default(),
             limit: usize::MAX,
         }
     }

@@ -18,6 +18,7 @@ mod fleet;
 mod heartbeat;
 mod history;
 mod incident;
+pub(super) mod incident_filter;
 mod incoming_key;
 mod mailing;
 mod maintenance;

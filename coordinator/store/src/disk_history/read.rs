@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::{Break, Continue};
 
 use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
-use vigilmon_common::incident::{Incident, SearchPeriod};
+use vigilmon_common::incident::Incident;
 use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Span;
@@ -12,7 +12,7 @@ use super::log_index::LogIndex;
 use super::{blocks, key, seal};
 use crate::error::Cause;
 use crate::history::deduplicate;
-use crate::record::{Invalid, Stored, results};
+use crate::record::{Invalid, Stored, incident_filter, results};
 use crate::tables::{Table, Tables};
 use crate::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, HistoryNo, IncidentQuery,
@@ -143,7 +143,7 @@ pub(super) fn incidents(
     query: &IncidentQuery,
 ) -> Result<Vec<Incident>, Cause> {
     let (project, bounds) = (query.project, [query.decided.from, query.decided.to]);
-    let (table, [from, to]) = match query.monitor {
+    let (table, [from, to]) = match query.filter.monitor {
         None => (
             Table::Incidents,
             bounds.map(|at| key::incidents(project, at)),
@@ -153,13 +153,20 @@ pub(super) fn incidents(
             bounds.map(|at| key::incidents_of(id, at)),
         ),
     };
-    let decode = |value: &[u8]| decode_in(query.period, value).map_err(unreadable(Incident::NAME));
+    let decode = |value: &[u8]| {
+        let decoded = incident_filter::may_match(&query.filter, value).and_then(|may_match| {
+            may_match
+                .then(|| record::decode::<Incident>(value))
+                .transpose()
+        });
+        decoded.map_err(unreadable(Incident::NAME))
+    };
     let mut found = Vec::new();
     tables.scan(table, (&from, &to), true, |key, value| {
         if found.len() == query.limit {
             return Ok(Break(()));
         }
-        if query.monitor.is_none() {
+        if query.filter.monitor.is_none() {
             found.extend(decode(value)?);
             return Ok(Continue(()));
         }
@@ -178,27 +185,6 @@ pub(super) fn incidents(
         Ok(Continue(()))
     })?;
     Ok(found)
-}
-
-/// Two fields of the stored `Incident` message, which decode several times as fast as all of it.
-#[derive(prost::Message)]
-struct IncidentTimes {
-    #[prost(sint64, tag = "9")]
-    started_ms: i64,
-    #[prost(sint64, optional, tag = "11")]
-    ended_ms: Option<i64>,
-}
-
-/// Decodes an incident if it overlaps the period.
-fn decode_in(period: SearchPeriod, value: &[u8]) -> Result<Option<Incident>, Invalid> {
-    if period != SearchPeriod::default() {
-        let times: IncidentTimes = record::unframe(value)?;
-        let end = times.ended_ms.map(Time::from_millis);
-        if !period.overlaps(Time::from_millis(times.started_ms), end) {
-            return Ok(None);
-        }
-    }
-    record::decode(value).map(Some)
 }
 
 pub(super) fn audit(

@@ -192,7 +192,7 @@ fn subject_message(subject: &Subject) -> SubjectMessage {
     }
 }
 
-fn subject(message: SubjectMessage) -> Result<Subject, Invalid> {
+pub(super) fn subject(message: SubjectMessage) -> Result<Subject, Invalid> {
     Ok(match message {
         SubjectMessage::Monitor(m) => Subject::Monitor(MonitorFacts {
             project: project::read(&m.project)?,

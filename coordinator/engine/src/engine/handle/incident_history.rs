@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
-use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus, SearchPeriod};
+use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus};
 use vigilmon_common::storage::retention::INCIDENTS_RECENT;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Span;
@@ -119,8 +119,11 @@ impl Handle {
         }
         if !ids.is_empty() {
             let is_missing = |one: &Incident| ids.contains(&one.id);
-            let period = SearchPeriod::default();
-            let older = self.find_older(Some(monitor), ALL_TIME, period, is_missing, ids.len());
+            let filter = IncidentFilter {
+                monitor: Some(monitor),
+                ..IncidentFilter::default()
+            };
+            let older = self.find_older(&filter, ALL_TIME, is_missing, ids.len());
             found.extend(older.await?.into_iter().map(Arc::new));
         }
         Ok(found)
@@ -137,17 +140,16 @@ impl Handle {
         found.await.map_err(unavailable)
     }
 
-    /// Up to `limit` matching incidents from the history that overlap `period`, and opened from
-    /// `oldest` to `newest` inclusive. Newest first.
+    /// Up to `limit` matching incidents from the history that opened from `oldest` to `newest`
+    /// inclusive. Newest first. `filter` lets the store skip incidents without decoding them.
     async fn find_older(
         &self,
-        monitor: Option<MonitorId>,
+        filter: &IncidentFilter,
         (oldest, mut newest): (Time, Time),
-        period: SearchPeriod,
         matches: impl Fn(&Incident) -> bool,
         limit: usize,
     ) -> Result<Vec<Incident>, CommandError> {
-        let history = &self.stores().history;
+        let (history, filter) = (&self.stores().history, Arc::new(filter.clone()));
         let mut found = Vec::new();
         // The margin covers incidents that share a timestamp with the cursor or the batch's last one.
         let mut size = limit.saturating_add(limit / 4).clamp(BATCH_MIN, BATCH_MAX);
@@ -155,12 +157,11 @@ impl Handle {
             let before = Time::from_millis(newest.as_millis().saturating_add(1));
             let batch = history.incidents(IncidentQuery {
                 project: self.project.id,
-                monitor,
                 decided: Span {
                     from: oldest,
                     to: before,
                 },
-                period,
+                filter: Arc::clone(&filter),
                 limit: size,
             });
             let mut batch = batch.await.map_err(unavailable)?;
@@ -220,8 +221,7 @@ impl Handle {
             let last = found.last().filter(|_| found.len() == limit);
             let oldest = last.map_or(Time::EPOCH, |last| last.decided_at);
             let newest = place.map_or(Time::FAR_FUTURE, |place| place.decided);
-            let period = filter.period();
-            let older = self.find_older(filter.monitor, (oldest, newest), period, matches, limit);
+            let older = self.find_older(filter, (oldest, newest), matches, limit);
             found.extend(older.await?.into_iter().map(Arc::new));
         }
         found.sort_by_key(|one| Reverse(IncidentPlace::of(one)));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use vigilmon_common::id::ProjectId;
-use vigilmon_common::incident::{SearchPeriod, Subject};
+use vigilmon_common::incident::{IncidentFilter, Subject};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Span;
 
@@ -34,7 +34,7 @@ on_every_engine! {
     records_reach_the_history_once
     settling_ends_while_records_keep_arriving
     the_records_of_a_large_commit_keep_their_order_across_restarts
-    incidents_can_be_filtered_by_monitor_and_time
+    incidents_can_be_filtered_by_monitor_time_and_labels
     each_project_reads_only_its_own_records
     a_closed_store_says_so
 }
@@ -500,13 +500,16 @@ async fn records_reach_the_history_once(fixture: &mut Fixture) {
     assert!(between.is_empty());
 }
 
-async fn incidents_can_be_filtered_by_monitor_and_time(fixture: &mut Fixture) {
+async fn incidents_can_be_filtered_by_monitor_time_and_labels(fixture: &mut Fixture) {
     // The oldest incident ends last.
     let incident = |n: u64| {
         let mut incident = samples::incident(n, 10);
         incident.started_at = at(n * 10);
         incident.decided_at = at(n * 10 + 1);
         incident.ended_at = Some(at(if n == 1 { 99 } else { n * 10 + 5 }));
+        if let Subject::Monitor(facts) = &mut incident.subject {
+            facts.labels.insert("n".to_owned(), n.to_string());
+        }
         incident
     };
     let records = (1..=4).map(|n| HistoryRecord::Incident(Box::new(incident(n))));
@@ -528,21 +531,43 @@ async fn incidents_can_be_filtered_by_monitor_and_time(fixture: &mut Fixture) {
         (Some(2), (0, 99), Some(25), None, 9, vec![]),
         (Some(1), (0, 99), Some(98), Some(99), 9, vec![1]),
     ] {
-        let (since, until) = (since.map(at), until.map(at));
+        let filter = IncidentFilter {
+            monitor: monitor.map(samples::monitor_id),
+            since: since.map(at),
+            until: until.map(at),
+            ..IncidentFilter::default()
+        };
         let query = IncidentQuery {
             project: ProjectId::DEFAULT,
-            monitor: monitor.map(samples::monitor_id),
             decided: Span {
                 from: at(from),
                 to: at(to),
             },
-            period: SearchPeriod { since, until },
+            filter: filter.into(),
             limit,
         };
-        let found = fixture.stores.history.incidents(query).await.unwrap();
+        let found = fixture
+            .stores
+            .history
+            .incidents(query.clone())
+            .await
+            .unwrap();
         let expected = Vec::from_iter(expected.into_iter().map(incident));
         assert_eq!(found, expected, "{query:?}");
     }
+    // The first monitor has the label now, and the third had it during its incident.
+    let filter = IncidentFilter {
+        labels: [("n".to_owned(), "3".to_owned())].into(),
+        labeled: [samples::monitor_id(1)].into(),
+        ..IncidentFilter::default()
+    };
+    let query = IncidentQuery {
+        filter: filter.into(),
+        limit: 2,
+        ..IncidentQuery::all(ProjectId::DEFAULT)
+    };
+    let found = fixture.stores.history.incidents(query).await.unwrap();
+    assert_eq!(found, [3, 1].map(incident));
 }
 
 async fn each_project_reads_only_its_own_records(fixture: &mut Fixture) {
@@ -592,11 +617,16 @@ async fn each_project_reads_only_its_own_records(fixture: &mut Fixture) {
         let entries = history.audit(own, (end, PendingId::START), 9).await;
         assert_eq!(entries.unwrap(), [n + 6, n + 3, n].map(entry));
         let all = IncidentQuery::all(own);
-        let incidents = history.incidents(all).await;
+        let incidents = history.incidents(all.clone()).await;
         assert_eq!(incidents.unwrap(), [n + 6, n + 3, n].map(incident));
         let of_monitor = |n| {
             let monitor = Some(samples::monitor_id(n));
-            history.incidents(IncidentQuery { monitor, ..all })
+            let filter = IncidentFilter {
+                monitor,
+                ..IncidentFilter::default()
+            }
+            .into();
+            history.incidents(IncidentQuery { filter, ..all })
         };
         assert_eq!(of_monitor(n).await.unwrap(), [incident(n)]);
         assert!(of_monitor(n + 1).await.unwrap().is_empty());
