@@ -1,5 +1,6 @@
 // @ts-check
 // Keeps a double click from repeating a change. A submission that differs from the pending one is sent.
+// It is a blocking script instead of a module, because it must run before the page can be clicked.
 
 // Browsers do not report that the user stopped a navigation, so the same submission is accepted again after this time.
 const REPEAT_DELAY = 15000;
@@ -23,3 +24,13 @@ addEventListener("submit", (event) => {
 });
 // Back can restore the page with its variables.
 addEventListener("pagehide", () => (pending.until = 0));
+
+// If the first click of a double click loads a page, the second one would activate whatever is now under the pointer.
+let hasFirstClick = false;
+addEventListener("click", (event) => {
+  hasFirstClick ||= event.detail === 1;
+  if (event.detail < 2 || hasFirstClick) return;
+  event.preventDefault();
+  event.stopImmediatePropagation();
+}, { capture: true });
+addEventListener("pagehide", () => (hasFirstClick = false));

@@ -8,7 +8,6 @@ import "./forms.js";
 import "./history.js";
 import "./invite-form.js";
 import "./navigation.js";
-import "./once.js";
 import "./period.js";
 import "./selection.js";
 import "./silence-form.js";

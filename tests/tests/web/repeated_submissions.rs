@@ -1,4 +1,4 @@
-//! Double clicks and reloads over a slow connection, in Chromium and WebKit.
+//! Double clicks and reloads over slow and fast connections, in Chromium and WebKit.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -126,6 +126,56 @@ fn each_change_is_submitted_once(browser: &Browser) {
     open(&link);
     fill(browser, &[("password", PASSWORD)]);
     double_click("button.main", "body.app");
+}
+
+fn a_second_click_does_not_act_on_the_next_page(browser: &Browser) {
+    const SILENCE: &str = "[action$='/silence'] button";
+    const ACKNOWLEDGE: &str = "#incident-actions .main";
+    let up = Up::start(&Options::coordinator());
+    let cli = up.cli();
+    let ping = ok(&cli, "heartbeat add job --every 25h");
+    ok(&cli, "heartbeat add other --every 25h");
+    get(&format!("{}/fail", ping.trim())).unwrap();
+    let incident = wait::until("an incident is open", WAIT_TIMEOUT, || {
+        cli.rows(&["incident", "list"]).pop()
+    });
+    let incident = format!("/incidents/{}", incident["id"].as_str().unwrap());
+    browser.open(ok(&cli, "sign-in").trim());
+    wait_for(browser, "location.pathname == '/'");
+
+    for (path, second, silences) in [
+        ("/heartbeats/other", SILENCE, 1),
+        (incident.as_str(), ACKNOWLEDGE, 2),
+    ] {
+        browser.open(&up.url(path));
+        browser.eval("window.isFirstPage = true");
+        browser.press(SILENCE);
+        wait_for(
+            browser,
+            "!window.isFirstPage && document.readyState == 'complete'",
+        );
+        // The drivers count clicks by time, and a busy machine loads the page too slowly for that.
+        let click = "new MouseEvent('click', { bubbles: true, cancelable: true, detail: 2 })";
+        let is_accepted = browser.eval(&format!(
+            "document.querySelector({second:?}).dispatchEvent({click})"
+        ));
+        assert_eq!(is_accepted, false, "{path}");
+        assert_eq!(cli.rows(&["silence", "list"]).len(), silences);
+    }
+    browser.reload();
+    assert!(!browser.text("main").contains("Acknowledged by"));
+    browser.press(ACKNOWLEDGE);
+    wait_for_text(browser, "#incident-details", "Acknowledged by");
+}
+
+#[test]
+fn a_second_click_does_not_act_on_the_next_page_in_chromium() {
+    a_second_click_does_not_act_on_the_next_page(&Browser::start());
+}
+
+#[test]
+fn a_second_click_does_not_act_on_the_next_page_in_webkit() {
+    a_second_click_does_not_act_on_the_next_page(&Browser::start_webkit());
 }
 
 #[test]
