@@ -80,12 +80,18 @@ impl View {
                 params.one("until").to_owned(),
             ),
         };
+        let is_known_zone = tz.is_empty() || time_zone_name(tz) == tz;
+        if !is_known_zone {
+            let message = format!("“{tz}” is not a known time zone");
+            problems.add("tz", message, "use an IANA name, such as Europe/Berlin");
+        }
         let label = params.label_text();
         Self {
             days,
             since,
             until,
-            tz: tz.to_owned(),
+            // The form has no input for the zone, so it must not submit an unknown one again.
+            tz: if is_known_zone { tz } else { "" }.to_owned(),
             span: days.span_in(&zone),
             zone,
             accepts_local_zone: tz.is_empty() && selected.is_none(),
@@ -114,6 +120,13 @@ impl View {
             ("page", page),
         ];
         self.dated_link(path, days, &filters)
+    }
+
+    fn title(&self) -> String {
+        match self.errors.0.is_empty() {
+            true => period::title(self.days),
+            false => "Uptime".to_owned(),
+        }
     }
 
     fn unfiltered(&self) -> String {
@@ -316,7 +329,7 @@ pub(super) async fn page(
         Month::containing_in(kept_from, &view.zone),
     );
     let (is_future, is_expired) = (span.from > now, span.to <= kept_from);
-    let mut frame = Frame::new(&pages, &ctx, "reports", &period::title(days));
+    let mut frame = Frame::new(&pages, &ctx, "reports", &view.title());
     let (existing, mut labels) = {
         let directory = ctx.resources();
         let existing = directory.monitor_count() + directory.heartbeat_count();

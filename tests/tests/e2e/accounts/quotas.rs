@@ -180,7 +180,7 @@ fn a_downgrade_keeps_everything_and_raises_only_new_intervals() {
         ("every", "30s"),
         ("version", "1"),
     ];
-    visitor.post(edit, &form).expect(303);
+    visitor.post(edit, &form).shows("Monitor saved");
     assert_eq!([acme.interval("fast"), acme.interval("b")], [10, 30]);
     acme.ok("monitor remove g");
     acme.rejects(&format!("monitor add g --http {url}"), "limit of 5");

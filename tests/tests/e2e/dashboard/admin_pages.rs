@@ -173,7 +173,8 @@ fn a_token_for_a_proxy_requires_the_checkbox_and_an_address() {
         assert_eq!(token.uses_system_ca(), expected);
         for text in [
             "listens only on the loopback",
-            "select “Connect through a reverse proxy”",
+            "restart it with --grpc 0.0.0.0:",
+            "select “Connect through a reverse proxy that terminates TLS”",
         ] {
             assert_eq!(page.body.contains(text), !expected, "{text}");
         }

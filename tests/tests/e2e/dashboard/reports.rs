@@ -184,7 +184,7 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
 
     let page = report(month.to_string())
         .shows(&month.name())
-        .shows("midnight UTC");
+        .shows("midnight UTC.");
     let rows = between(&page, "<tr id=\"u-", "</tr>");
     assert!(
         rows[0].contains(">nightly<") && rows[0].contains("/incidents?monitor=nightly"),
@@ -275,7 +275,10 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
     let links = between(&page, "href=\"/reports/uptime?", "\"");
     assert!(!links.is_empty());
     assert!(links.iter().all(|it| it.contains("Kathmandu")), "{links:?}");
-    report(format!("{month}&tz=Nowhere")).shows("midnight UTC");
+    report(format!("{month}&tz=Nowhere"))
+        .shows("is not a known time zone")
+        .shows("<span>Uptime</span></h1>");
+    download(&format!("{month}&tz=Nowhere")).expect(422);
 
     // A month that is read from the history store is recalculated at most once a minute.
     let (url, cookies) = (

@@ -19,7 +19,7 @@ use vigilmon_proto::v1;
 
 use super::{AgentToken, HERE, example_region, sharing};
 use crate::hosts::host_of;
-use crate::pages::components::code_spans::CodeSpans;
+use crate::pages::components::code_spans::{CodeSpans, as_sentence};
 use crate::pages::components::params::Params;
 use crate::pages::forms::form_page::field_problems;
 use crate::pages::settings::FormErrors;
@@ -316,7 +316,8 @@ fn address_warning(warning: &str) -> Option<CodeSpans> {
         )
         .replace(
             "create the token with --system-ca",
-            "select “Connect through a reverse proxy”",
+            "select “Connect through a reverse proxy that terminates TLS”",
         );
-    (!warning.is_empty()).then(|| CodeSpans::sentence(&warning))
+    // The remaining flags are those of the coordinator, so they keep their dashes.
+    (!warning.is_empty()).then(|| CodeSpans::new(as_sentence(&warning)))
 }
