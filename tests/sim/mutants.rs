@@ -126,7 +126,7 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("unevaluated monitors reach only the `system` route", Part(ReportsReachOnlyOps), "reaches a working channel", 651),
     ("unevaluated monitors are always critical", Part(SeverityIgnored), "has the severity", 650),
     ("unevaluated monitors reach another team", Part(RouteMatchersIgnored), "reaches only its own", 650),
-    ("a rotation keeps a failing member", Part(FailingMemberNotReported), "reaches a working member", 650),
+    ("a rotation keeps a failing member", Part(FailingMemberNotReported), "reaches a working member", 1650),
     ("a broken backend looks like a lossy uplink", Part(ConnectionsNotReported), "a broken backend", 750),
     ("a restart forgets a warning", Part(WarningsNotStored), "raised and cleared once", 750),
     ("every channel reports every other channel", Part(ChannelFailuresNotHeld), "each repeated page", 510),
