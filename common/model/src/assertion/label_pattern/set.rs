@@ -2,7 +2,7 @@
 //!
 //! An expression is indexed by the pairs of one clause: the one that other expressions share least.
 
-use super::{FILTER_BITS, LabelPattern, LabelValue, pairs};
+use super::{FILTER_BITS, LabelPattern, LabelValue, Pattern, pairs};
 
 /// An index of expressions.
 pub struct LabelPatternSet<'a> {
@@ -11,6 +11,8 @@ pub struct LabelPatternSet<'a> {
     by_pair: Vec<Vec<usize>>,
     /// The indexes of the expressions without a clause.
     unindexed: Vec<usize>,
+    /// Their alternation, which rejects a value in one search. `None` if it cannot be compiled.
+    any_unindexed: Option<Pattern>,
 }
 
 impl<'a> LabelPatternSet<'a> {
@@ -29,7 +31,9 @@ impl<'a> LabelPatternSet<'a> {
                 None => unindexed.push(index),
             }
         }
+        let sources = Vec::from_iter(unindexed.iter().map(|&it| patterns[it].pattern.as_str()));
         Self {
+            any_unindexed: Pattern::compile("", &sources.join("|")).ok(),
             patterns,
             by_pair,
             unindexed,
@@ -40,10 +44,15 @@ impl<'a> LabelPatternSet<'a> {
     #[must_use]
     pub fn matches(&self, value: &LabelValue<'_>) -> Vec<usize> {
         let indexed = pairs(value.text.as_bytes()).flat_map(|it| &self.by_pair[usize::from(it)]);
-        let mut found = Vec::from_iter(indexed.chain(&self.unindexed).copied());
+        let any = self.any_unindexed.as_ref();
+        let unindexed = match any.is_none_or(|it| it.is_match(&value.text)) {
+            true => &self.unindexed[..],
+            false => &[],
+        };
+        let candidates = indexed.chain(unindexed).copied();
+        let mut found = Vec::from_iter(candidates.filter(|&it| self.patterns[it].is_match(value)));
         found.sort_unstable();
         found.dedup();
-        found.retain(|&index| self.patterns[index].is_match(value));
         found
     }
 }
