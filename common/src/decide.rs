@@ -44,7 +44,7 @@ use vigilmon_model::outcome::Outcome;
 use vigilmon_model::result::CheckResult;
 use vigilmon_model::time::Time;
 
-use crate::incident::{Incident, Refusal};
+use crate::incident::{Incident, Rejection};
 
 mod addresses;
 mod advice;
@@ -109,7 +109,7 @@ pub use mute::ALERTS_AGAIN;
 pub use outvoted::Outvoted;
 pub use pending::PendingOutage;
 pub use readings::Readings;
-pub use remarks::Remarks;
+pub use remarks::StatusNotes;
 pub use view::{RegionView, Status, StatusSummary, View};
 
 use backstop::Backstop;
@@ -211,12 +211,14 @@ impl MonitorState {
             true => Status::Paused,
             false => Status::Unknown,
         };
-        let known = durable.said.filter(|published| published.status == status);
+        let known = durable
+            .last_status
+            .filter(|published| published.status == status);
         let passed = durable.passed.take();
         let mut state = Self {
             facts: Facts(Arc::clone(monitor)),
             rules: Rules::of(&monitor.spec.expand(), constants, Arc::default(), epoch),
-            check_hash: monitor.spec.meaning(),
+            check_hash: monitor.spec.check_hash(),
             activity: match monitor.paused {
                 true => Activity::Paused,
                 false => Activity::Active,
@@ -229,10 +231,10 @@ impl MonitorState {
             count: Count::default(),
             // The clock may have been set back.
             decided_until: last_decision_at(&durable).min(now),
-            status_before_restart: durable.said,
-            was_stored: durable.said.is_some(),
+            status_before_restart: durable.last_status,
+            was_stored: durable.last_status.is_some(),
             // A monitor that is created paused has no status change that would store the time of the pause.
-            unsaved: monitor.paused && durable.said.is_none(),
+            unsaved: monitor.paused && durable.last_status.is_none(),
             durable: CompactDurable::new(durable),
             is_replaying: false,
             is_in_maintenance: false,
@@ -262,7 +264,7 @@ impl MonitorState {
         };
         state
             .durable
-            .said
+            .last_status
             .get_or_insert(LastStatus { status, since: now });
         // The clock may have been set back since these were stored.
         let CompactDurable {
@@ -331,7 +333,7 @@ impl MonitorState {
         input: Input<'_>,
         now: Time,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         if now >= self.wake {
             self.evaluate(now, effects);
         }
@@ -401,8 +403,8 @@ impl MonitorState {
 
     /// Merges what the caller added to the last [`Effect::Transition`] before committing it: the
     /// notified channels, and why a region has no agent for the monitor.
-    pub fn complete(&mut self, committed: &Incident) {
-        self.durable.incidents.complete(committed);
+    pub fn merge_committed(&mut self, committed: &Incident) {
+        self.durable.incidents.merge_committed(committed);
     }
 
     /// The state to persist.
@@ -420,7 +422,7 @@ impl MonitorState {
     fn on_result(&mut self, result: &CheckResult, now: Time, effects: &mut Vec<Effect>) {
         let started = result.started;
         let usable = self.activity == Activity::Active
-            && result.meaning == self.check_hash
+            && result.check_hash == self.check_hash
             && started > self.decided_until
             && started <= now + FUTURE_MAX;
         let Some(index) = self.voter_of(result.agent).filter(|_| usable) else {
@@ -477,7 +479,7 @@ impl MonitorState {
         // A result that contradicts a suspended vote does not make it live again.
         voter.renewed &= voter.counts(now, window);
         voter.record(result, &self.rules);
-        voter.note_critical(&result.outcome, result.took, &self.rules);
+        voter.note_critical(&result.outcome, result.duration, &self.rules);
         self.share_trace(index);
         let index = self.retire_predecessor(index);
         if result.outcome.is_down() && !was_down && !self.is_known_down() {

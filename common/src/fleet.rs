@@ -18,4 +18,4 @@ pub mod quarantine;
 pub mod skew;
 pub mod stages;
 pub mod system;
-pub mod unjudged;
+pub mod unevaluated;

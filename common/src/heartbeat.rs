@@ -55,22 +55,22 @@ pub use early_ends::{EarlyEnd, EarlyEnds};
 pub use fields::fields;
 pub use group::PingGroup;
 pub use interface::{
-    Downtime, Durable, Effect, HeartbeatFacts, Input, KeptBody, LastPing, OpenRun, StatusSummary,
-    Unobserved, View,
+    Downtime, Durable, Effect, HeartbeatDetails, Input, LastPing, OpenRun, StatusSummary,
+    StoredBody, Unobserved, View,
 };
 pub use marks::{Mark, marks};
 pub use output::{last_output_line, output_excerpt, stored_output};
 pub use ping::{AGENT_MAX, MESSAGE_MAX, Method, Ping, Signal, failure_message, is_rid};
 pub use ping_gaps::{PingGap, ping_gaps};
-pub use report::{Report, Unclear};
-pub use schedule::{Cron, InvalidSchedule, Schedule, Spelling, TIME_ZONE_DEFAULT};
+pub use report::{IgnoredInput, Report};
+pub use schedule::{Cron, InvalidSchedule, Schedule, SuggestedSchedule, TIME_ZONE_DEFAULT};
 pub use slug::{slug, slug_in_url, slug_taken};
 pub use state::HeartbeatState;
 pub use token::is_uuid;
 pub use token::{
     GENERATED_TOKEN_LEN, check_ping_token, is_ping_token, ping_token_problem, ping_token_taken,
 };
-pub use vigilmon_model::text::is_pasted;
+pub use vigilmon_model::text::is_paste_artifact;
 
 /// The minimum ping interval.
 pub const EVERY_MIN: Duration = Duration::from_secs(1);
@@ -200,7 +200,7 @@ impl Heartbeat {
         let mut next = self.clone();
         next.updated_at = now;
         next.version += 1;
-        next.tokens.retain(|token| token.is_good(now));
+        next.tokens.retain(|token| token.is_valid(now));
         next
     }
 
@@ -259,7 +259,7 @@ pub struct PingToken {
 impl PingToken {
     /// Whether the token is still valid.
     #[must_use]
-    pub fn is_good(&self, now: Time) -> bool {
+    pub fn is_valid(&self, now: Time) -> bool {
         self.until.is_none_or(|until| until > now)
     }
 }
@@ -286,9 +286,9 @@ impl HeartbeatStatus {
 }
 
 impl std::str::FromStr for HeartbeatStatus {
-    type Err = vigilmon_model::problem::InvalidWord;
+    type Err = vigilmon_model::problem::InvalidKeyword;
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Self::from_name(text).ok_or_else(|| vigilmon_model::problem::InvalidWord {
+        Self::from_name(text).ok_or_else(|| vigilmon_model::problem::InvalidKeyword {
             value: text.to_owned(),
             allowed: "new, up, late, down or paused",
         })

@@ -24,11 +24,11 @@ use vigilmon_model::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{OutcomeKind, Reason};
-use vigilmon_model::problem::InvalidWord;
+use vigilmon_model::problem::InvalidKeyword;
 use vigilmon_model::time::Time;
 use vigilmon_model::trace::CheckTrace;
 
-use crate::heartbeat::HeartbeatFacts;
+use crate::heartbeat::HeartbeatDetails;
 
 pub mod comparison;
 pub mod context;
@@ -47,10 +47,10 @@ pub use dependencies::{Confirmation, Dependencies, Hold, HoldPhase};
 pub use filter::IncidentFilter;
 pub use jumps::Jumps;
 pub use latest::Latest;
-pub use log::{ActionKind, IncidentLog, IncidentLogOf, Refusal};
+pub use log::{ActionKind, IncidentLog, IncidentLogOf, Rejection};
 pub(crate) use relapse::{LASTING_RELAPSE, relapse_note};
 pub use scheduled::Handoffs;
-pub use scheduled::{Scheduled, ScheduledKind, ScheduledRow};
+pub use scheduled::{Scheduled, ScheduledEntry, ScheduledKind};
 pub use snapshot::Snapshot;
 pub use up_spans::UpSpans;
 
@@ -68,9 +68,9 @@ vigilmon_model::keyword_enum! {
 }
 
 impl FromStr for Scope {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        Self::from_name(text).ok_or_else(|| InvalidWord {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
+        Self::from_name(text).ok_or_else(|| InvalidKeyword {
             value: text.to_owned(),
             allowed: "global, regional or system",
         })
@@ -88,9 +88,9 @@ vigilmon_model::keyword_enum! {
 }
 
 impl FromStr for IncidentStatus {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        Self::from_name(text).ok_or_else(|| InvalidWord {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
+        Self::from_name(text).ok_or_else(|| InvalidKeyword {
             value: text.to_owned(),
             allowed: "open, acknowledged or resolved",
         })
@@ -117,9 +117,9 @@ vigilmon_model::keyword_enum! {
 }
 
 impl FromStr for Resolution {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        Self::from_name(text).ok_or_else(|| InvalidWord {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
+        Self::from_name(text).ok_or_else(|| InvalidKeyword {
             value: text.to_owned(),
             allowed: "recovered, refuted, unobserved, forced, paused, removed or reassigned",
         })
@@ -143,9 +143,9 @@ vigilmon_model::keyword_enum! {
 }
 
 impl FromStr for TransitionKind {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        Self::from_name(text).ok_or_else(|| InvalidWord {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
+        Self::from_name(text).ok_or_else(|| InvalidKeyword {
             value: text.to_owned(),
             allowed: "opened, widened, narrowed, acknowledged, commented, flapping or resolved",
         })
@@ -164,7 +164,7 @@ pub struct Incident {
     /// Edits of the monitor update the subject until the incident is resolved.
     pub subject: Subject,
     /// The affected regions, sorted. All must vote Up to resolve the incident.
-    pub named: Vec<Region>,
+    pub affected_regions: Vec<Region>,
     /// The reason with which it opened. See also [`Self::current_reason`].
     pub reason: Reason,
     /// The start of the earliest failure streak among the deciding regions.
@@ -180,7 +180,7 @@ pub struct Incident {
     /// In chronological order, numbered from 1.
     pub transitions: Vec<Transition>,
     /// The notified channels and their event filters.
-    pub told: Vec<NotifiedChannel>,
+    pub notified: Vec<NotifiedChannel>,
     /// When the monitor was up while flapping kept the incident open. Boxed because each monitor
     /// and heartbeat stores an incident inline.
     pub up_spans: Box<UpSpans>,
@@ -207,7 +207,7 @@ impl Incident {
 
     /// The incoming alert, if the incident is open and not only because the alert is flapping.
     #[must_use]
-    pub fn firing_alert(&self) -> Option<&MonitorFacts> {
+    pub fn firing_alert(&self) -> Option<&MonitorDetails> {
         let Subject::Monitor(facts) = &self.subject else {
             return None;
         };
@@ -216,7 +216,7 @@ impl Incident {
 
     /// As [`Self::firing_alert`], but only if it is critical. Summaries treat these like outages.
     #[must_use]
-    pub fn firing_critical_alert(&self) -> Option<&MonitorFacts> {
+    pub fn firing_critical_alert(&self) -> Option<&MonitorDetails> {
         self.firing_alert()
             .filter(|_| self.severity == Severity::Critical)
     }
@@ -238,7 +238,7 @@ impl Incident {
             severity,
             status: IncidentStatus::Open,
             subject,
-            named: Vec::new(),
+            affected_regions: Vec::new(),
             reason,
             started_at,
             decided_at: now,
@@ -247,7 +247,7 @@ impl Incident {
             resolution: None,
             acknowledged_by: None,
             transitions: Vec::new(),
-            told: Vec::new(),
+            notified: Vec::new(),
             up_spans: Box::default(),
             latest: Box::default(),
             scheduled: Box::default(),
@@ -310,7 +310,7 @@ impl Incident {
     /// Whether a channel was sent the opening, or a copy as a fallback channel.
     #[must_use]
     pub fn has_alerted(&self, channel: ChannelId) -> bool {
-        self.told
+        self.notified
             .iter()
             .any(|it| it.channel == channel && it.opened)
             || self
@@ -397,14 +397,14 @@ impl TransitionKind {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Subject {
     /// A monitor, a heartbeat or an incoming alert.
-    Monitor(MonitorFacts),
+    Monitor(MonitorDetails),
     /// A cause in Vigilmon itself, such as `region_lost:us-east`.
-    System(SystemFacts),
+    System(SystemDetails),
 }
 
 /// The monitor details shown in notifications and on pages.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct MonitorFacts {
+pub struct MonitorDetails {
     pub id: MonitorId,
     pub name: String,
     /// The name of the check type.
@@ -417,7 +417,7 @@ pub struct MonitorFacts {
     pub project: ProjectId,
 }
 
-impl MonitorFacts {
+impl MonitorDetails {
     /// The `kind` of a heartbeat.
     pub const HEARTBEAT: &str = "heartbeat";
 
@@ -437,9 +437,9 @@ impl MonitorFacts {
 
 /// The details of a system incident shown in notifications and on pages.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct SystemFacts {
+pub struct SystemDetails {
     /// The region, channel name or directory that the reason code refers to.
-    pub about: String,
+    pub resource: String,
     /// One human-readable line.
     pub summary: String,
     /// Names of the affected objects, worst first, limited to [`AFFECTED_MAX`].
@@ -499,11 +499,11 @@ pub struct Evidence {
     /// How many regions must agree.
     pub required: u8,
     /// What would have changed the decision, as one human-readable line.
-    pub otherwise: String,
+    pub counterfactual: String,
     /// Every assigned region with its vote, sorted. Empty for a heartbeat.
     pub regions: Vec<RegionEvidence>,
     /// `None` for monitors that agents check.
-    pub heartbeat: Option<HeartbeatFacts>,
+    pub heartbeat: Option<HeartbeatDetails>,
 }
 
 vigilmon_model::keyword_enum! {
@@ -522,9 +522,9 @@ vigilmon_model::keyword_enum! {
 }
 
 impl FromStr for VoteState {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        Self::from_name(text).ok_or_else(|| InvalidWord {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
+        Self::from_name(text).ok_or_else(|| InvalidKeyword {
             value: text.to_owned(),
             allowed: "failing, passing, stale or abstaining",
         })
@@ -535,11 +535,11 @@ impl FromStr for VoteState {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RegionEvidence {
     pub region: Region,
-    pub standing: VoteState,
+    pub vote_state: VoteState,
     /// Whether the Down vote was confirmed.
     pub confirmed: bool,
     /// Why the region abstains or is stale. Empty if it voted.
-    pub because: String,
+    pub no_vote_reason: String,
     /// The newest result of each agent.
     pub agents: Vec<AgentEvidence>,
 }
@@ -555,9 +555,9 @@ pub struct AgentEvidence {
     /// The age of its newest result when the transition was decided.
     pub age: Duration,
     /// The start of the current streak of results with the same outcome.
-    pub run_started: Option<Time>,
+    pub streak_started_at: Option<Time>,
     /// The length of that streak.
-    pub run_length: u32,
+    pub streak_length: u32,
     /// The trace of the newest check, if known.
     pub trace: Option<Arc<CheckTrace>>,
 }

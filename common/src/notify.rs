@@ -3,7 +3,7 @@
 //! [`plan`] turns a transition into outbox entries for the channels that [`matching`]
 //! selects. [`steps`], [`reminders`] and [`warnings`] create the other entries, and `hold` decides
 //! whether an entry must wait. An entry stores the webhook [`body`], from which the [`message`] for
-//! each [`service`] is rendered. [`delivery`] schedules the attempts. [`explain`], [`unheard`] and
+//! each [`service`] is rendered. [`delivery`] schedules the attempts. [`explain`], [`unrouted`] and
 //! `gaps` report what the configuration would do.
 //!
 //! # Modules
@@ -15,9 +15,9 @@
 //! | Holding entries | `hold`, `silenced`, `dependencies` |
 //! | Notifying later | `reroute` (after an edit), `handoff`, `system`, `resend` |
 //! | Inputs for incident decisions | `feedback` |
-//! | Delivery | `row`, `delivery`, `receipts`, `service` |
+//! | Delivery | `outbox`, `delivery`, `receipts`, `service` |
 //! | Content | `body`, `message`, `template`, `chat`, `marker`, `ack` |
-//! | Checking a configuration | `explain`, `unheard`, `gaps`, `rotation_gaps`, `shift_gaps`, `default_alerts`, `routing_cache` |
+//! | Checking a configuration | `explain`, `unrouted`, `gaps`, `rotation_gaps`, `shift_gaps`, `default_alerts`, `routing_cache` |
 
 pub mod ack;
 pub mod audience;
@@ -38,6 +38,7 @@ pub mod marker;
 pub mod matching;
 pub mod message;
 pub mod on_call;
+pub mod outbox;
 pub mod plan;
 pub mod receipts;
 pub mod reminders;
@@ -47,7 +48,6 @@ pub mod rotation_gaps;
 pub mod route;
 pub mod routing;
 mod routing_cache;
-pub mod row;
 pub mod service;
 pub mod shift_gaps;
 pub mod silenced;
@@ -55,7 +55,7 @@ pub mod steps;
 pub mod subjects;
 pub mod system;
 pub mod template;
-pub mod unheard;
+pub mod unrouted;
 pub mod warnings;
 pub mod zone;
 

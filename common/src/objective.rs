@@ -23,7 +23,7 @@ mod departures;
 mod figures;
 
 pub use departures::{Relabeling, departure_notes};
-pub use figures::{Budget, Figures, Member};
+pub use figures::{Budget, Member, ObjectiveStats};
 
 /// The most objectives in a project, whose figures are calculated together.
 pub const OBJECTIVES_MAX: usize = 100;

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use vigilmon_model::id::{ChannelId, MonitorId};
 use vigilmon_model::monitor::Monitor;
 use vigilmon_model::name::Name;
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::time::Time;
 
 use crate::heartbeat::Heartbeat;
@@ -178,7 +178,7 @@ pub fn name_list(names: &[impl ToString]) -> String {
     let list = named.collect::<Vec<_>>().join(", ");
     match names.len().saturating_sub(NAMED_MAX) {
         0 => list,
-        others => format!("{list} and {}", counted(others, "other")),
+        others => format!("{list} and {}", pluralize(others, "other")),
     }
 }
 

@@ -10,7 +10,7 @@ use vigilmon_model::id::{MonitorId, RouteId, StatusPageId};
 use vigilmon_model::name::{Name, has_labels};
 
 use crate::notify::channel::Route;
-use crate::references::restore::Lost;
+use crate::references::restore::RemovedReferences;
 use crate::status_page::StatusPage;
 
 type Labels = BTreeMap<String, String>;
@@ -59,7 +59,7 @@ impl Cause {
 /// not hide the original. Among them, the one that lost the most routes and page entries comes first.
 pub fn take_preferred<T>(
     matching: &mut Vec<T>,
-    removal: impl Fn(&T) -> (&Cause, &Lost),
+    removal: impl Fn(&T) -> (&Cause, &RemovedReferences),
 ) -> Option<T> {
     let rank = |index: &usize| {
         let (cause, lost) = removal(&matching[*index]);
@@ -74,7 +74,7 @@ pub fn take_preferred<T>(
 #[must_use]
 pub fn missing_referrers(
     (id, name): (MonitorId, &Name),
-    lost: &Lost,
+    lost: &RemovedReferences,
     routes: &BTreeMap<RouteId, Route>,
     pages: &BTreeMap<StatusPageId, StatusPage>,
 ) -> Vec<String> {
@@ -120,17 +120,20 @@ mod tests {
 
     #[test]
     fn the_latest_removal_is_preferred_and_undone_creations_come_last() {
-        let routed = Lost {
+        let routed = RemovedReferences {
             routes: vec![(RouteId::from_bytes([1; 16]), 0)],
-            ..Lost::default()
+            ..RemovedReferences::default()
         };
         let all = [
-            (Cause::UndoneCreation, Lost::default()),
-            (Cause::pruned_by(labels("team=web")), Lost::default()),
-            (Cause::UndoneRestoration, Lost::default()),
+            (Cause::UndoneCreation, RemovedReferences::default()),
+            (
+                Cause::pruned_by(labels("team=web")),
+                RemovedReferences::default(),
+            ),
+            (Cause::UndoneRestoration, RemovedReferences::default()),
             (Cause::UndoneCreation, routed.clone()),
             (Cause::pruned_by(labels("team=web")), routed),
-            (Cause::UndoneCreation, Lost::default()),
+            (Cause::UndoneCreation, RemovedReferences::default()),
         ];
         let mut all = Vec::from_iter(all.into_iter().enumerate());
         let order = std::iter::from_fn(|| take_preferred(&mut all, |(_, it)| (&it.0, &it.1)));

@@ -16,5 +16,5 @@ pub use schedule::{Period, Schedule, Step};
 pub(crate) use settings::check_selector;
 pub use settings::*;
 pub(crate) use summary::sample;
-pub use summary::{Covered, EVENT, Firing, MonitorFigures, Summary, dashboard_link};
+pub use summary::{EVENT, Firing, MonitorFigures, ReportItem, Summary, dashboard_link};
 pub use warnings::save_warnings;

@@ -143,7 +143,7 @@ impl Simulation {
             batch_length: batch_length(&scenario, start),
             running: Vec::new(),
             check_duration_max: monitor.spec.timeout.max(CHECK_DURATION_MAX),
-            check_hash: monitor.spec.meaning(),
+            check_hash: monitor.spec.check_hash(),
             active_check: None,
             first_result_at: None,
             results_in_period: 0,
@@ -175,8 +175,9 @@ impl Simulation {
         results.append(&mut self.running);
         // The engine receives a result when its check ends.
         let (limit, until) = (self.check_duration_max, self.period.to);
-        let arrival =
-            |recorded: &RecordedResult| recorded.result.started + recorded.result.took.min(limit);
+        let arrival = |recorded: &RecordedResult| {
+            recorded.result.started + recorded.result.duration.min(limit)
+        };
         results.sort_by_cached_key(|recorded| {
             (
                 arrival(recorded),
@@ -246,7 +247,7 @@ impl Simulation {
         if !self.follow_check_edits(recorded) {
             return;
         }
-        recorded.result.meaning = self.check_hash;
+        recorded.result.check_hash = self.check_hash;
 
         let now = self.replays[0].now();
         let Some(agent) = self.agents.get_mut(&id) else {
@@ -264,7 +265,7 @@ impl Simulation {
     /// late result of the check before the edit.
     fn follow_check_edits(&mut self, recorded: &RecordedResult) -> bool {
         let result = &recorded.result;
-        let (check_hash, started) = (result.meaning, result.started);
+        let (check_hash, started) = (result.check_hash, result.started);
         let (active, since) = *self.active_check.get_or_insert((check_hash, started));
         let Some(agent) = self.agents.get_mut(&result.agent) else {
             return false;

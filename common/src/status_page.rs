@@ -28,7 +28,7 @@ pub mod subscriber;
 
 pub use appearance::{Accent, LOGO_MAX, Language, Logo, LogoKind};
 pub use component::Component;
-pub use draft::{ENTRIES_MAX, EntryParts, Known, StatusPageDraft, host_taken};
+pub use draft::{ENTRIES_MAX, EntryParts, StatusPageDraft, ValidationContext, host_taken};
 pub use links::{Text, parts};
 pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};
 pub use post::post_text;
@@ -65,7 +65,7 @@ pub struct StatusPage {
     /// The hash of the password that visitors must enter. `None` for a public page.
     pub password: Option<PasswordHash>,
     /// The number of the newest post, even if it was deleted.
-    pub posted: u64,
+    pub last_post_number: u64,
     pub created_at: Time,
     /// Incremented on every save.
     pub version: u64,

@@ -12,7 +12,7 @@ use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::phrase;
 use vigilmon_model::time::Time;
 
-use crate::incident::MonitorFacts;
+use crate::incident::MonitorDetails;
 
 /// One event of a warning.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -27,9 +27,9 @@ pub struct Warning {
     pub reason: Reason,
     /// Whose certificate expires, unless it is the server certificate of the monitor's own target.
     pub certificate: Option<String>,
-    pub monitor: MonitorFacts,
+    pub monitor: MonitorDetails,
     /// The channels notified earlier, which also receive the resolution.
-    pub told: Vec<ChannelId>,
+    pub notified: Vec<ChannelId>,
 }
 
 /// The type and details of a warning.
@@ -110,7 +110,7 @@ pub fn is_last(event_type: &str) -> bool {
 
 /// The persistent record of the warnings raised for a monitor.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Warned {
+pub struct WarningHistory {
     /// Set until the slow-response warning is cleared.
     pub degraded: Option<DegradedWarning>,
     /// The shortest threshold that was warned of for each expiration date of a certificate or a
@@ -128,24 +128,24 @@ pub struct DegradedWarning {
     /// The highest severity so far.
     pub severity: Severity,
     /// The channels that were notified.
-    pub told: Vec<ChannelId>,
+    pub notified: Vec<ChannelId>,
 }
 
-impl Warned {
+impl WarningHistory {
     /// The maximum number of certificates tracked per monitor.
     const CERTIFICATES_MAX: usize = 32;
 
     /// Whether a warning was already raised for this expiration date, at this threshold or a
     /// shorter one.
     #[must_use]
-    pub fn has_told(&self, expires_at: Time, threshold: Duration) -> bool {
+    pub fn has_warned(&self, expires_at: Time, threshold: Duration) -> bool {
         let mut warned = self.certificates.iter();
         warned.any(|&(expiry, shortest)| expiry == expires_at && shortest <= threshold)
     }
 
     /// Records a warning for a threshold. Above the limit, evicts the certificate that expires
     /// first.
-    pub fn tell(&mut self, expires_at: Time, threshold: Duration) {
+    pub fn record(&mut self, expires_at: Time, threshold: Duration) {
         self.certificates
             .retain(|&(expiry, _)| expiry != expires_at);
         self.certificates.push((expires_at, threshold));
@@ -164,14 +164,14 @@ mod tests {
     fn a_certificate_warns_once_per_threshold_and_never_again_for_a_longer_one() {
         let day = Duration::from_secs(86_400);
         let end = |n: i64| Time::from_secs(1_800_000_000 + n);
-        let mut warned = Warned::default();
-        warned.tell(end(1), day * 14);
-        assert!(warned.has_told(end(1), day * 30) && warned.has_told(end(1), day * 14));
-        assert!(!warned.has_told(end(1), day * 7) && !warned.has_told(end(2), day * 14));
+        let mut warned = WarningHistory::default();
+        warned.record(end(1), day * 14);
+        assert!(warned.has_warned(end(1), day * 30) && warned.has_warned(end(1), day * 14));
+        assert!(!warned.has_warned(end(1), day * 7) && !warned.has_warned(end(2), day * 14));
         for n in 2..100 {
-            warned.tell(end(n), day);
+            warned.record(end(n), day);
         }
-        assert_eq!(warned.certificates.len(), Warned::CERTIFICATES_MAX);
-        assert!(warned.has_told(end(99), day) && !warned.has_told(end(1), day * 14));
+        assert_eq!(warned.certificates.len(), WarningHistory::CERTIFICATES_MAX);
+        assert!(warned.has_warned(end(99), day) && !warned.has_warned(end(1), day * 14));
     }
 }

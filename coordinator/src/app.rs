@@ -54,7 +54,7 @@ const COMPONENT_FAILED: &str = "a critical component of the coordinator failed";
 
 /// The settings that only `vigilmon up` uses.
 #[derive(Debug, Default)]
-pub struct Local {
+pub struct UpOptions {
     /// Whether the agents of the configured regions run in this process.
     pub has_built_in_agents: bool,
     /// The address policy of the agents in this process.
@@ -91,7 +91,7 @@ impl Coordinator {
     /// message includes the fix.
     pub fn start(
         options: Options,
-        local: Local,
+        local: UpOptions,
         clock: SharedClock,
     ) -> BoxFuture<'static, anyhow::Result<Self>> {
         // Boxing compiles the future once. rustc compiles an `async fn` again in every crate that
@@ -132,7 +132,7 @@ impl Coordinator {
 
     /// Waits until the coordinator serves requests or stops. Returns the path of its `context.toml`
     /// if it is a standby.
-    pub async fn standing_by(&self, stop: &CancellationToken) -> Option<PathBuf> {
+    pub async fn wait_until_serving(&self, stop: &CancellationToken) -> Option<PathBuf> {
         let is_standby = tokio::select! {
             is_standby = self.process.dispatcher.stands_by() => is_standby,
             () = self.wait(stop) => false,
@@ -179,7 +179,7 @@ impl Coordinator {
     pub fn liveness(&self) -> impl Fn() -> BoxFuture<'static, bool> + use<> {
         let leading = self.process.leading.subscribe();
         move || match leading.borrow().clone() {
-            Some(leading) => async move { leading.engine.answers().await }.boxed(),
+            Some(leading) => async move { leading.engine.is_responsive().await }.boxed(),
             None => std::future::ready(true).boxed(),
         }
     }

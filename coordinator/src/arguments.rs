@@ -26,7 +26,7 @@ pub fn version() -> String {
 pub struct Arguments {
     /// The subcommand to run instead of the daemon.
     #[command(subcommand)]
-    pub instead: Option<Instead>,
+    pub instead: Option<AdminCommand>,
     /// The daemon settings.
     #[command(flatten)]
     pub daemon: DaemonFlags,
@@ -42,7 +42,7 @@ pub struct Arguments {
 
 /// Administrative commands that do not start the daemon.
 #[derive(Debug, Subcommand)]
-pub enum Instead {
+pub enum AdminCommand {
     /// Create the keys, an admin token and a join token per region, keeping any that exist
     Init(InitArgs),
     /// Restore a backup into an empty data directory (stop the coordinator first)

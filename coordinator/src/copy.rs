@@ -11,7 +11,7 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use vigilmon_common::cluster::{GONE_AFTER, Identity, Member};
 use vigilmon_common::id::Epoch;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
@@ -120,8 +120,8 @@ impl Plan {
                 bytes,
                 digest,
             } = held;
-            let state = counted(*state, "state record");
-            let history = counted(*history, "history record");
+            let state = pluralize(*state, "state record");
+            let history = pluralize(*history, "history record");
             format!("{name}\n  {state}, {history}, {bytes} bytes\n  digest {digest}\n")
         };
         let sides: String = sides.iter().zip(&contents).map(side).collect();
@@ -210,7 +210,7 @@ impl Plan {
             }
             let note = self.write_agents_file(&session, now).await?;
             let (from, to) = (Arc::clone(&session), Arc::clone(&data_dir));
-            let contents = copy_and_verify(move || store::copy::into_folder(&from, &to)).await;
+            let contents = copy_and_verify(move || store::copy::into_directory(&from, &to)).await;
             let contents = contents
                 .context("the copy is incomplete; empty the directory and run the command again")?;
             session.set_status(Status::Moved).await?;

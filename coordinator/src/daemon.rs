@@ -11,11 +11,11 @@ use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::signals::{Hangups, Signals};
 use vigilmon_runtime::supervisor::Supervisor;
 use vigilmon_runtime::telemetry::{self, Logs};
-use vigilmon_runtime::terminal::{complain, misused};
+use vigilmon_runtime::terminal::{print_error, usage_error};
 use vigilmon_runtime::{environment, service, settings};
 
-use crate::app::{Coordinator, Local};
-use crate::arguments::{Arguments, Instead};
+use crate::app::{Coordinator, UpOptions};
+use crate::arguments::{AdminCommand, Arguments};
 use crate::init::Init;
 use crate::options::Options;
 use crate::{copy, health, restore};
@@ -24,23 +24,25 @@ use crate::{copy, health, restore};
 pub fn main() -> ExitCode {
     let arguments: Arguments = environment::parse();
     match &arguments.instead {
-        Some(Instead::Init(args)) => {
+        Some(AdminCommand::Init(args)) => {
             return match args.check() {
                 Ok(checked) => exit_code(init(&checked)),
-                Err(problems) => misused(&settings::complaint_with_outcome(
+                Err(problems) => usage_error(&settings::settings_error_with_outcome(
                     "vigilmon-coordinator",
                     &problems,
                     "nothing was created",
                 )),
             };
         }
-        Some(Instead::Restore(args)) => {
-            return exit_code(restore::run(args).map(|summary| complain(&summary)));
+        Some(AdminCommand::Restore(args)) => {
+            return exit_code(restore::run(args).map(|summary| print_error(&summary)));
         }
-        Some(Instead::Copy(args)) => {
+        Some(AdminCommand::Copy(args)) => {
             return match args.check() {
                 Ok(plan) => exit_code(copy(&plan)),
-                Err(problems) => misused(&settings::complaint("vigilmon-coordinator", &problems)),
+                Err(problems) => {
+                    usage_error(&settings::settings_error("vigilmon-coordinator", &problems))
+                }
             };
         }
         None => {}
@@ -48,12 +50,14 @@ pub fn main() -> ExitCode {
     let checked = arguments.daemon.check(&arguments.storage, arguments.health);
     let (options, logging) = match checked {
         Ok(checked) => checked,
-        Err(problems) => return misused(&settings::complaint("vigilmon-coordinator", &problems)),
+        Err(problems) => {
+            return usage_error(&settings::settings_error("vigilmon-coordinator", &problems));
+        }
     };
     if arguments.check_config {
-        let warnings = options.public_url.as_ref().map(public_url::doubts);
+        let warnings = options.public_url.as_ref().map(public_url::url_warnings);
         for warning in warnings.iter().flat_map(Problems::as_slice) {
-            complain(&format!("warning: {warning}\n"));
+            print_error(&format!("warning: {warning}\n"));
         }
         return ExitCode::SUCCESS;
     }
@@ -62,7 +66,7 @@ pub fn main() -> ExitCode {
     } else {
         match telemetry::init_queued(&logging.filter, logging.format) {
             Ok(logs) => serve(&arguments, options, &logs),
-            Err(error) => return misused(&format!("error: {error}\n")),
+            Err(error) => return usage_error(&format!("error: {error}\n")),
         }
     };
     telemetry::flush();
@@ -73,7 +77,7 @@ fn exit_code(result: anyhow::Result<()>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            complain(&format!("error: {error:#}\n"));
+            print_error(&format!("error: {error:#}\n"));
             ExitCode::FAILURE
         }
     }
@@ -84,7 +88,7 @@ async fn init(init: &Init<'_>) -> anyhow::Result<()> {
     let report = init.run().await?;
     std::io::stdout().write_all(report.summary.as_bytes())?;
     for warning in &report.warnings {
-        complain(&format!("warning: {warning}\n"));
+        print_error(&format!("warning: {warning}\n"));
     }
     Ok(())
 }
@@ -106,7 +110,7 @@ async fn serve(arguments: &Arguments, options: Options, logs: &Logs) -> anyhow::
     let tasks = Supervisor::new(CancellationToken::new());
     let stop = Signals::listen()?.watch(&tasks);
     let mut hangups = Hangups::listen()?;
-    let app = Coordinator::start(options, Local::default(), SystemClock::shared()).await?;
+    let app = Coordinator::start(options, UpOptions::default(), SystemClock::shared()).await?;
     service::ready();
     service::keep_alive(&tasks, app.liveness());
     loop {

@@ -22,10 +22,10 @@ use tower::ServiceExt;
 use vigilmon_api::rest;
 use vigilmon_common::cluster::Identity;
 use vigilmon_common::public_url::BasePath;
-use vigilmon_common::storage::outage::{AlertState, Outage};
+use vigilmon_common::storage::outage::{AlertState, StoreOutage};
 use vigilmon_common::time::Time;
 use vigilmon_engine::metrics::HttpMetrics;
-use vigilmon_runtime::clock::by_timers;
+use vigilmon_runtime::clock::tokio_now;
 use vigilmon_web::forwarded_host::forwarded_hosts;
 use vigilmon_web::hosts::{Hosts, KnownHost, request_host};
 use vigilmon_web::response::{CloseWhenBusy, alive};
@@ -80,7 +80,7 @@ struct Inner {
     identity: OnceLock<Identity>,
     /// Why the latest attempt to read the lease failed, if it did.
     database_error: watch::Sender<Option<String>>,
-    outage: watch::Sender<Option<(Outage, AlertState)>>,
+    outage: watch::Sender<Option<(StoreOutage, AlertState)>>,
     peers: watch::Sender<Vec<Identity>>,
     probes: AtomicU64,
     connection_test: OnceLock<probes::ConnectionTest>,
@@ -173,11 +173,11 @@ impl Dispatcher {
     }
 
     /// The store outage that is reported to other coordinators.
-    pub(crate) fn outage(&self) -> Option<(Outage, AlertState)> {
+    pub(crate) fn outage(&self) -> Option<(StoreOutage, AlertState)> {
         *self.0.outage.borrow()
     }
 
-    pub(crate) fn set_outage(&self, outage: Option<(Outage, AlertState)>) {
+    pub(crate) fn set_outage(&self, outage: Option<(StoreOutage, AlertState)>) {
         self.0.outage.send_replace(outage);
     }
 
@@ -206,7 +206,7 @@ impl Dispatcher {
                     return self.unavailable(Kind::Grpc);
                 };
                 let response = self
-                    .send_to_leader(request, Kind::Grpc, by_timers() + WAIT_MAX)
+                    .send_to_leader(request, Kind::Grpc, tokio_now() + WAIT_MAX)
                     .await;
                 response.unwrap_or_else(|| self.unavailable(Kind::Grpc))
             }
@@ -266,7 +266,7 @@ impl Dispatcher {
         if is_known {
             request.extensions_mut().insert(KnownHost);
         }
-        let (kind, until) = (Kind::Http(client.address), by_timers() + WAIT_MAX);
+        let (kind, until) = (Kind::Http(client.address), tokio_now() + WAIT_MAX);
         let unavailable = || match is_rest {
             true => {
                 self.0.counters.without_leader.inc();
@@ -299,7 +299,7 @@ impl Dispatcher {
                         return whole;
                     }
                 }
-                None if by_timers() >= until => return self.unavailable(Kind::Http(from)),
+                None if tokio_now() >= until => return self.unavailable(Kind::Http(from)),
                 None => sleep(RETRY_PAUSE).await,
             }
         }
@@ -313,7 +313,7 @@ impl Dispatcher {
         until: Instant,
     ) -> Option<Response> {
         let mut roles = self.0.role.subscribe();
-        while by_timers() < until {
+        while tokio_now() < until {
             let role = roles.borrow_and_update().clone();
             match role {
                 Role::Leader(services) => return Some(services.handle(request, kind).await),
@@ -345,9 +345,9 @@ impl Dispatcher {
 }
 
 impl Handler for Dispatcher {
-    fn answer(&self, request: Request, client: Client) -> BoxFuture<'static, Response> {
+    fn respond(&self, request: Request, client: Client) -> BoxFuture<'static, Response> {
         match self.role() {
-            Role::Leader(services) => services.http.answer(request, client),
+            Role::Leader(services) => services.http.respond(request, client),
             Role::Standby(_) | Role::Waiting { .. } => {
                 Box::pin(self.clone().forward_http(request, client))
             }
@@ -362,7 +362,7 @@ impl Services {
                 if !self.http.is_ping(&request) {
                     self.forwarded.wait().await;
                 }
-                self.http.answer(request, Client::at(from)).await
+                self.http.respond(request, Client::at(from)).await
             }
             Kind::Grpc | Kind::Probe => self.grpc.clone().oneshot(request).await.into_response(),
         }

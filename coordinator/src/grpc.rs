@@ -52,7 +52,7 @@ static REFLECTION: LazyLock<Routes> = LazyLock::new(|| {
         .prepare()
 });
 
-pub use vigilmon_api::api::{Api, Coordinators, Enrollment, Surroundings};
+pub use vigilmon_api::api::{Api, Coordinators, Enrollment, ServerInfo};
 
 /// Serves requests with `handler` until `stop`, then waits for in-flight calls.
 pub(crate) async fn serve<F, IO>(

@@ -18,7 +18,7 @@ use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::storage::retention::Retention;
-use vigilmon_engine::smtp::{Authorities, Hello, Smtp};
+use vigilmon_engine::smtp::{CaCertificates, Hello, Smtp};
 use vigilmon_runtime::settings::Settings;
 use vigilmon_runtime::telemetry::Format;
 use vigilmon_store::postgres::DatabaseUrl;
@@ -71,7 +71,7 @@ pub struct Flags {
     #[arg(long, value_name = "DIR", env = "VIGILMON_PROVISION")]
     pub provision: Option<PathBuf>,
     /// If the history store is missing, start with an empty history instead of failing
-    #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_ALLOW_MISSING_HISTORY")]
+    #[arg(long, value_parser = vigilmon_common::scalar::parse_bool, env = "VIGILMON_ALLOW_MISSING_HISTORY")]
     pub allow_missing_history: bool,
     /// Open a system incident when the embedded store's disk has less free space than this, such
     /// as 10% or 20GB; 0 disables the check [default: 10%, at most 5GB]
@@ -131,7 +131,7 @@ pub struct Flags {
     pub no_proxy: Vec<String>,
     /// Let the proxy resolve the hostnames of channels; it must then block internal addresses
     /// itself [default: false]
-    #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_PROXY_REMOTE_DNS")]
+    #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::parse_bool, env = "VIGILMON_PROXY_REMOTE_DNS")]
     pub proxy_remote_dns: Option<bool>,
     /// PEM file with additional CA certificates to trust for HTTP channels, the alive URL and the
     /// OIDC provider
@@ -162,7 +162,7 @@ pub struct Flags {
         value_name = "true|false",
         num_args = 0..=1,
         default_missing_value = "true",
-        value_parser = vigilmon_common::scalar::truth,
+        value_parser = vigilmon_common::scalar::parse_bool,
         env = "VIGILMON_SIGN_UP"
     )]
     pub sign_up: Option<bool>,
@@ -245,7 +245,7 @@ pub struct DaemonFlags {
     #[arg(long, value_name = "FILE", env = "VIGILMON_GRPC_TLS_KEY_FILE")]
     pub grpc_tls_key_file: Option<PathBuf>,
     /// Enable gRPC server reflection for authenticated clients [default: true]
-    #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_REFLECTION")]
+    #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::parse_bool, env = "VIGILMON_REFLECTION")]
     pub reflection: Option<bool>,
     /// Read the SMTP server URL from a file
     #[arg(long, value_name = "FILE", env = "VIGILMON_SMTP_URL_FILE")]
@@ -298,14 +298,14 @@ pub struct Options {
     /// The outbound proxy for HTTP channels and the alive URL.
     pub proxy: ProxySettings,
     /// CA certificates that HTTP channels trust in addition to the system's.
-    pub channel_authorities: Authorities,
+    pub channel_authorities: CaCertificates,
     /// Whether webhooks with a template are skipped.
     pub no_templates: bool,
     pub smtp: Option<Smtp>,
     /// The EHLO name, which also applies to a stored SMTP server.
     pub smtp_hello: Option<Hello>,
     /// Additional CA certificates, which also apply to a stored SMTP server.
-    pub smtp_authorities: Authorities,
+    pub smtp_authorities: CaCertificates,
     /// Whether self-service sign-up is enabled. If so, `smtp` is set.
     pub sign_up: bool,
     /// Whether `sign_up` is specified, which locks it even if it is false.
@@ -313,7 +313,7 @@ pub struct Options {
     /// The single sign-on provider.
     pub oidc: Option<Oidc>,
     /// The dead man's switch.
-    pub alive: Option<Alive>,
+    pub alive: Option<DeadMansSwitch>,
     /// How long a flapping monitor must stay up before its incident ends.
     pub flap_hold: Duration,
     /// REST API requests allowed per token per minute. `None` means no limit.
@@ -324,7 +324,7 @@ pub struct Options {
 
 /// A dead man's switch: a URL that is requested periodically while alerting works.
 #[derive(Clone, Debug)]
-pub struct Alive {
+pub struct DeadMansSwitch {
     pub url: Secret,
     pub every: Duration,
 }

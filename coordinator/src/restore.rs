@@ -14,12 +14,12 @@ use anyhow::Context as _;
 use clap::Args;
 use vigilmon_common::id::{Epoch, ProjectId};
 use vigilmon_common::incident::Subject;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::references::name_list;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::random;
-use vigilmon_store::backup::listing::{self, Listed};
+use vigilmon_store::backup::listing::{self, BackupFile};
 use vigilmon_store::tls::{CA_FILE, CA_KEY_FILE};
 use vigilmon_store::{State, secret};
 
@@ -69,16 +69,16 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
         "restored {}, {}, {}, {}, {} and {} from the backup of {} into {}\n\
          Changes made after the backup are lost: tokens revoked since then are valid\n\
          again, and later incidents alert again if their outage still exists.\n",
-        counted(state.monitors.len(), "monitor"),
-        counted(state.heartbeats.len(), "heartbeat"),
-        counted(state.channels.len(), "channel"),
-        counted(state.routes.len(), "route"),
-        counted(state.status_pages.len(), "status page"),
-        counted(open.count(), "open incident"),
-        read.made_at.to_rfc3339(),
+        pluralize(state.monitors.len(), "monitor"),
+        pluralize(state.heartbeats.len(), "heartbeat"),
+        pluralize(state.channels.len(), "channel"),
+        pluralize(state.routes.len(), "route"),
+        pluralize(state.status_pages.len(), "status page"),
+        pluralize(open.count(), "open incident"),
+        read.created_at.to_rfc3339(),
         args.data.display(),
     );
-    let newer = describe_newer(&args.file, read.made_at);
+    let newer = describe_newer(&args.file, read.created_at);
     summary += newer.as_deref().unwrap_or_default();
     if keys.is_fallback {
         if newer.is_some() {
@@ -120,8 +120,10 @@ fn describe_directory(directory: &Path) -> anyhow::Result<String> {
              directory to list its files"
         ));
     }
-    let row = |it: &Listed| {
-        let date = it.made_at.map_or("unreadable".to_owned(), Time::to_rfc3339);
+    let row = |it: &BackupFile| {
+        let date = it
+            .created_at
+            .map_or("unreadable".to_owned(), Time::to_rfc3339);
         let (size, path) = (it.bytes.div_ceil(1000), it.path.display());
         format!("\n  {date:24} {size:7} kB  {path}")
     };
@@ -132,9 +134,12 @@ fn describe_directory(directory: &Path) -> anyhow::Result<String> {
 }
 
 /// Not a warning, because a downgrade needs an older file.
-fn describe_newer(file: &Path, made_at: Time) -> Option<String> {
+fn describe_newer(file: &Path, created_at: Time) -> Option<String> {
     let newest = listing::list(parent(file)).ok()?.into_iter().next()?;
-    let date = newest.made_at.filter(|at| *at > made_at)?.to_rfc3339();
+    let date = newest
+        .created_at
+        .filter(|at| *at > created_at)?
+        .to_rfc3339();
     Some(format!(
         "A newer backup exists: {} ({date}).\n",
         newest.path.display()
@@ -194,7 +199,7 @@ fn describe_suppressed(
         "{} {were} {condition} in the backup ({}).\n\
          {they} may not alert again, even if the outage has ended and recurred since.\n\
          {}\n",
-        counted(names.len(), noun),
+        pluralize(names.len(), noun),
         name_list(&names),
         remedy(them),
     )

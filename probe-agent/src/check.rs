@@ -55,7 +55,7 @@ pub(crate) use self::revocation::Downloader;
 use self::revocation::Revocations;
 use self::transport::resolve::Resolver;
 use self::transport::tls::Tls;
-use crate::probe::{Checked, Probe, RunContext};
+use crate::probe::{CheckOutput, Probe, RunContext};
 
 /// The configuration of a [`Checker`].
 #[derive(Debug)]
@@ -173,7 +173,12 @@ impl Checker {
 }
 
 impl Probe for Checker {
-    async fn check(&self, context: &RunContext, spec: &CheckSpec, timeout: Duration) -> Checked {
+    async fn check(
+        &self,
+        context: &RunContext,
+        spec: &CheckSpec,
+        timeout: Duration,
+    ) -> CheckOutput {
         let restricted = self.restricted_for(spec);
         let checker = restricted.as_deref().unwrap_or(self);
         let checked = match &spec.kind {

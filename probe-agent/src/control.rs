@@ -28,7 +28,7 @@ impl Control {
     }
 
     /// A liveness check: whether the runner still responds.
-    pub async fn answers(&self) -> bool {
+    pub async fn is_responsive(&self) -> bool {
         let (reply, response) = oneshot::channel();
         self.0.send(ControlCommand::Ping(reply)).await.is_ok() && response.await.is_ok()
     }

@@ -122,7 +122,7 @@ pub struct Flags {
 
 /// The process environment, injected so that tests do not need a separate process.
 #[derive(Clone, Debug, Default)]
-pub struct Surroundings {
+pub struct Environment {
     /// `VIGILMON_AGENT_TOKEN`.
     pub token: Option<String>,
     pub host_name: Option<String>,
@@ -130,7 +130,7 @@ pub struct Surroundings {
     pub state_directory: Option<PathBuf>,
 }
 
-impl Surroundings {
+impl Environment {
     /// Reads the environment of the current process.
     #[must_use]
     pub fn of_process() -> Self {
@@ -162,7 +162,7 @@ impl Flags {
     ///
     /// # Errors
     /// All settings that are missing, malformed or unreadable.
-    pub fn check(&self, env: &Surroundings) -> Result<Plan, Problems> {
+    pub fn check(&self, env: &Environment) -> Result<Plan, Problems> {
         check::check(self, env)
     }
 }

@@ -80,7 +80,7 @@ async fn metrics(State(state): State<AppState>, request: HeaderMap) -> impl Into
 ///
 /// # Errors
 /// The agent does not respond, or returns an error status.
-pub async fn ask(listen: SocketAddr) -> anyhow::Result<()> {
+pub async fn check_liveness(listen: SocketAddr) -> anyhow::Result<()> {
     let address = local_address(listen);
     let result = tokio::time::timeout(HEALTH_TIMEOUT, status(address)).await;
     let timeout_message = format!(

@@ -7,36 +7,38 @@ use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio_util::sync::CancellationToken;
 use tracing::error;
-use vigilmon_agent::flags::{Flags, Plan, Surroundings};
+use vigilmon_agent::flags::{Environment, Flags, Plan};
 use vigilmon_agent::{Agent, Control, Options, Threads, http};
 use vigilmon_model::redact::contains_token;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::signals::{Hangups, Signals};
 use vigilmon_runtime::supervisor::Supervisor;
 use vigilmon_runtime::telemetry::{self, Logs};
-use vigilmon_runtime::terminal::{complain, misused};
+use vigilmon_runtime::terminal::{print_error, usage_error};
 use vigilmon_runtime::{environment, proxy, service, settings};
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args_os().skip(1);
     if arguments.any(|argument| contains_token(&argument.to_string_lossy())) {
-        return misused(
+        return usage_error(
             "error: a token cannot be passed as an argument, where other users could read it\n \
              hint: set VIGILMON_AGENT_TOKEN to the token, or specify a file with --token-file\n",
         );
     }
     let flags: Flags = environment::parse();
-    let surroundings = Surroundings::of_process();
-    let plan = match flags.check(&surroundings) {
+    let environment = Environment::of_process();
+    let plan = match flags.check(&environment) {
         Ok(plan) => plan,
-        Err(problems) => return misused(&settings::complaint("vigilmon-agent", &problems)),
+        Err(problems) => {
+            return usage_error(&settings::settings_error("vigilmon-agent", &problems));
+        }
     };
     if flags.check_config {
         return ExitCode::SUCCESS;
     }
     let logs = match telemetry::init_queued(&plan.log_filter, plan.log_format) {
         Ok(logs) => logs,
-        Err(invalid) => return misused(&format!("error: {invalid}\n")),
+        Err(invalid) => return usage_error(&format!("error: {invalid}\n")),
     };
     // Checks move to additional threads only when this one is saturated.
     let runtime = Builder::new_current_thread().enable_all().build();
@@ -45,12 +47,12 @@ fn main() -> ExitCode {
         return match runtime.and_then(|runtime| runtime.block_on(check_health(&plan))) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
-                complain(&format!("error: {error:#}\n"));
+                print_error(&format!("error: {error:#}\n"));
                 ExitCode::FAILURE
             }
         };
     }
-    let run = |runtime: Runtime| runtime.block_on(run(&flags, &surroundings, plan, &logs));
+    let run = |runtime: Runtime| runtime.block_on(run(&flags, &environment, plan, &logs));
     let code = match runtime.and_then(run) {
         Ok(code) => code,
         Err(error) => {
@@ -66,12 +68,12 @@ async fn check_health(plan: &Plan) -> anyhow::Result<()> {
     let listen = plan
         .metrics
         .context("--health requires the agent's listen address; set --metrics")?;
-    http::ask(listen).await
+    http::check_liveness(listen).await
 }
 
 async fn run(
     flags: &Flags,
-    surroundings: &Surroundings,
+    environment: &Environment,
     plan: Plan,
     logs: &Logs,
 ) -> anyhow::Result<ExitCode> {
@@ -99,14 +101,14 @@ async fn run(
     let control = agent.control();
     service::keep_alive(&supervisor, move || {
         let control = control.clone();
-        async move { control.answers().await }
+        async move { control.is_responsive().await }
     });
     let control = agent.control();
     let leave_reason = loop {
         tokio::select! {
             leave_reason = agent.left() => break leave_reason,
             () = stop.cancelled() => break None,
-            () = hangups.next() => reload(flags, surroundings, &started_with, &control, logs).await,
+            () = hangups.next() => reload(flags, environment, &started_with, &control, logs).await,
         }
     };
     service::stopping();
@@ -122,14 +124,14 @@ async fn run(
 /// Rereads the settings and applies the reloadable ones. On error, keeps the current settings.
 async fn reload(
     flags: &Flags,
-    surroundings: &Surroundings,
+    environment: &Environment,
     started_with: &Options,
     control: &Control,
     logs: &Logs,
 ) {
     service::reloading();
     let changed = async {
-        let plan = flags.check(surroundings)?;
+        let plan = flags.check(environment)?;
         let (old, new) = (started_with, &plan.options);
         // The coordinator would reject the new token, because region and name cannot be reloaded.
         anyhow::ensure!(

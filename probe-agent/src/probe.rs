@@ -19,10 +19,10 @@ use crate::check::addresses::Server;
 
 /// The output of one check. The runner adds the start time.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Checked {
+pub struct CheckOutput {
     pub outcome: Outcome,
     /// The target's response time, if it differs from the duration of the check.
-    pub took: Option<Duration>,
+    pub duration: Option<Duration>,
     /// The duration of each phase.
     pub phases: Phases,
     /// Diagnostic details. Present for everything but a plain `Up`.
@@ -35,13 +35,13 @@ pub struct Checked {
     pub unanswered: Vec<IpAddr>,
 }
 
-impl Checked {
+impl CheckOutput {
     /// An outcome without details.
     #[must_use]
     pub fn bare(outcome: Outcome) -> Self {
         Self {
             outcome,
-            took: None,
+            duration: None,
             phases: Phases::default(),
             observation: None,
             certificate: None,
@@ -66,7 +66,7 @@ impl Checked {
         }
         let has_details = outcome.is_down() || !observation.steps.is_empty();
         Self {
-            took: self.took,
+            duration: self.duration,
             phases: self.phases,
             observation: has_details.then(|| Box::new(observation)),
             trace: self.trace,
@@ -140,7 +140,7 @@ pub trait Probe: Send + Sync + 'static {
         context: &RunContext,
         spec: &CheckSpec,
         timeout: Duration,
-    ) -> impl Future<Output = Checked> + Send;
+    ) -> impl Future<Output = CheckOutput> + Send;
 
     /// Connects to every address of the servers that a check in `context` reached.
     fn check_addresses(

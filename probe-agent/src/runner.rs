@@ -323,7 +323,7 @@ impl<P: Probe> Runner<P> {
 
     fn compare_clocks(&mut self, message: &CoordinatorMessage) {
         if let CoordinatorMessage::Welcome(Welcome { clock, .. })
-        | CoordinatorMessage::Pulse { clock } = message
+        | CoordinatorMessage::Keepalive { clock } = message
         {
             let local_millis = self.clock.system_time().as_millis();
             self.clock_lead_millis = local_millis.saturating_sub(clock.as_millis());

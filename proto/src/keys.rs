@@ -78,7 +78,7 @@ pub const LISTS: [(&str, &str); 9] = [
 /// A map with known keys, which sets fields of the message `M`.
 pub struct Table<M: 'static> {
     /// The described object, with its article: `a monitor`.
-    pub what: &'static str,
+    pub noun: &'static str,
     /// In output order.
     pub keys: &'static [Key<M>],
     pub one_of: Option<OneOf>,
@@ -172,7 +172,7 @@ pub enum ValueType<M: 'static> {
     /// A non-negative integer.
     Count(Field<M, u32>),
     /// A boolean.
-    Truth(Field<M, bool>),
+    Boolean(Field<M, bool>),
     /// A string or a list of strings.
     Texts(Field<M, Vec<String>>),
     /// Like `Texts`, but without commas, which separate the values in a flag.
@@ -188,7 +188,7 @@ pub enum ValueType<M: 'static> {
     /// A map of strings, or one or more `Name: value` strings. `keep` retains a stored secret.
     RequestHeaders(Field<M, Vec<v1::Header>>),
     /// Response headers. Like `RequestHeaders`, but without secrets.
-    AnswerHeaders(Field<M, Vec<v1::Header>>),
+    ResponseHeaders(Field<M, Vec<v1::Header>>),
     /// A list of escalation steps, each a map with the keys of [`STEP`].
     Steps(Field<M, Vec<v1::RouteStep>>),
     /// A map with known keys.
@@ -297,9 +297,9 @@ impl<M: 'static> Table<M> {
     /// The described object, without its article: `monitor`.
     #[must_use]
     pub fn noun(&self) -> &'static str {
-        self.what
+        self.noun
             .split_once(' ')
-            .map_or(self.what, |(_, noun)| noun)
+            .map_or(self.noun, |(_, noun)| noun)
     }
 
     #[must_use]
@@ -339,7 +339,7 @@ impl<M: 'static> ValueType<M> {
             Self::Labels(_)
                 | Self::Matchers(_)
                 | Self::RequestHeaders(_)
-                | Self::AnswerHeaders(_)
+                | Self::ResponseHeaders(_)
                 | Self::Pairs(_)
                 | Self::Secrets(_)
         )

@@ -13,8 +13,8 @@ use vigilmon_common::result::{CheckResult, Phases};
 use vigilmon_common::schedule::{
     self, CheckRequest, CompactAssignment, DueRun, Now, SCRIPTS_DEFAULT, Scheduler, Target, Ticket,
 };
-use vigilmon_common::session::agent::{AgentEnd, Effect, Input, Limits, Settings, What};
-use vigilmon_common::session::assignment::{Reject, RejectWhy};
+use vigilmon_common::session::agent::{AgentEnd, Effect, Input, Limits, OnDemandTarget, Settings};
+use vigilmon_common::session::assignment::{MonitorRejectionReason, Reject};
 use vigilmon_common::session::messages::AgentMessage;
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
@@ -215,7 +215,7 @@ impl Agent {
             Effect::Connect => self.connect(),
             Effect::Disconnect => self.disconnect(),
             Effect::Send(mut message) => {
-                if let AgentMessage::Pulse(keepalive) = &mut message {
+                if let AgentMessage::Keepalive(keepalive) = &mut message {
                     self.is_blind = self.is_blind
                         && self.sim.is_active(Kind::Blind {
                             region: self.region,
@@ -246,7 +246,7 @@ impl Agent {
                 let mut rejects = change.rejects;
                 rejects.extend(denied.iter().map(|it| Reject {
                     monitor: it.monitor(),
-                    why: RejectWhy::AddressDenied,
+                    reason: MonitorRejectionReason::AddressDenied,
                     text: String::new(),
                 }));
                 let denied = denied.iter().map(CompactAssignment::monitor).collect();
@@ -256,17 +256,17 @@ impl Agent {
                     self.session(Input::Applied { position, rejects });
                 }
             }
-            Effect::Run(run) => self.schedule(schedule::Input::Ask(CheckRequest {
+            Effect::Run(run) => self.schedule(schedule::Input::Request(CheckRequest {
                 nonce: run.nonce,
-                target: match run.what {
-                    What::Monitor(assignment) => Target::Assigned(assignment.monitor),
-                    What::Inline(spec) => Target::Inline(spec),
+                target: match run.target {
+                    OnDemandTarget::Monitor(assignment) => Target::Assigned(assignment.monitor),
+                    OnDemandTarget::Inline(spec) => Target::Inline(spec),
                 },
                 count: run.count,
                 spacing: run.spacing,
                 delay: run.first_at.since(self.wall()),
                 timeout: Some(run.timeout),
-                answer_only: run.answer,
+                result_only: run.returns_results,
             })),
             Effect::OpenBackfill(_) | Effect::CloseBackfill | Effect::Stop(_) => {}
         }
@@ -448,9 +448,9 @@ impl Agent {
                 monitor: run.monitor,
                 agent: AgentId::from_bytes([0; 16]),
                 run: run.run,
-                meaning: run.meaning,
+                check_hash: run.check_hash,
                 started: self.clock + started,
-                took: now - started,
+                duration: now - started,
                 lateness: run.lateness,
                 outcome,
                 phases: Phases {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tokio::time::{sleep, timeout};
-use vigilmon_common::fleet::unjudged::outages::monitors_of;
+use vigilmon_common::fleet::unevaluated::outages::monitors_of;
 use vigilmon_common::heartbeat::{Method, Signal};
 use vigilmon_common::incident::Subject;
 use vigilmon_engine::engine::{Actor, PingRequest};
@@ -82,11 +82,11 @@ pub(crate) async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
         }
         Kind::Edit {
             monitor,
-            new_meaning,
+            new_check_hash,
         } => {
             let seed = fault.at.as_millis() as u64;
             let url = sim.record().monitors[monitor].spec.kind.target();
-            let path = if new_meaning {
+            let path = if new_check_hash {
                 seed
             } else {
                 url.rsplit('/').next()?.parse().unwrap()

@@ -80,7 +80,7 @@ pub(crate) enum Kind {
     },
     Edit {
         monitor: usize,
-        new_meaning: bool,
+        new_check_hash: bool,
     },
     Pause {
         monitor: usize,
@@ -423,7 +423,7 @@ fn add(scenario: usize, world: &World, rng: &mut Rng, faults: &mut Vec<Fault>) {
                 once,
                 Kind::Edit {
                     monitor,
-                    new_meaning: rng.percent(50),
+                    new_check_hash: rng.percent(50),
                 },
             ),
         },

@@ -258,7 +258,7 @@ fn all_seeds_pass(seeds: &[u64], repeated: usize, hours_min: Option<f64>) -> boo
         }
         report
     });
-    let (took, cpu) = (began.elapsed(), cpu_time() - cpu_before);
+    let (duration, cpu) = (began.elapsed(), cpu_time() - cpu_before);
     let (mut hash, mut counts, mut failed) = (DefaultHasher::new(), Counts::new(), Vec::new());
     for (index, (&seed, report)) in seeds.iter().zip(&reports).enumerate() {
         let is_repeated = index < repeated || REPEATED_WITH_HOLDS.contains(&seed);
@@ -283,7 +283,7 @@ fn all_seeds_pass(seeds: &[u64], repeated: usize, hours_min: Option<f64>) -> boo
         .map(|report| report.simulated.as_secs_f64())
         .sum();
     println!(
-        "{:.1} simulated hours in {took:.1?}: {:.0} simulated seconds per CPU-second",
+        "{:.1} simulated hours in {duration:.1?}: {:.0} simulated seconds per CPU-second",
         simulated / 3600.0,
         simulated / cpu.as_secs_f64().max(0.01)
     );

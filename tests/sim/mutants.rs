@@ -116,7 +116,7 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a relapse is never notified", Number(|it| (it.relapse_after, it.backstop_delay) = (FOREVER, FOREVER)), "silent after flapping", 370),
     ("a restart forgets that a failure is new", Part(RelapsesNotStored), "silent after an acknowledgment", 445),
     ("inconclusive results have no consequences", Number(|it| (it.inconclusive_max, it.backstop_delay) = (u32::MAX, FOREVER)), "silent when checks are inconclusive", 571),
-    ("one unevaluated monitor hides later ones", Number(|it| it.unjudged_spacing = FOREVER), "silent behind an open system incident", 562),
+    ("one unevaluated monitor hides later ones", Number(|it| it.unevaluated_spacing = FOREVER), "silent behind an open system incident", 562),
     ("the backstop does not wait for its check", Number(|it| it.backstop_delay = Duration::ZERO), "timely passes", 16),
     ("inconclusive results never suspend a vote", Number(|it| it.inconclusive_max = u32::MAX), "than a disconnected agent", 565),
     ("recoveries always restart `down_after`", Number(|it| it.down_after_factor = 1000), "a crash loop opens", 405),

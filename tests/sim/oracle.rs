@@ -240,7 +240,7 @@ impl Record {
                     ));
                     self.update_wait(sim, saved);
                     let monitor = &mut self.monitors[sim.world.monitor(saved.id)];
-                    if monitor.spec.meaning() != saved.spec.meaning() {
+                    if monitor.spec.check_hash() != saved.spec.check_hash() {
                         monitor.passed.clear();
                     }
                     monitor.spec = saved.spec.clone();
@@ -253,7 +253,9 @@ impl Record {
                     self.parents_saved(sim, saved.id, &saved.spec.depends_on);
                 }
                 Change::PutDurable(id, durable) => {
-                    let is_unknown = durable.said.is_some_and(|it| it.status == Status::Unknown);
+                    let is_unknown = durable
+                        .last_status
+                        .is_some_and(|it| it.status == Status::Unknown);
                     let node = sim.world.node(*id);
                     self.nodes[node].is_unknown = is_unknown;
                     if node < self.monitors.len() {
@@ -261,7 +263,7 @@ impl Record {
                         self.mute_stored(sim, node, durable.muted_until_not_down);
                         self.backstop.status_stored(
                             node,
-                            durable.said.map(|it| it.status),
+                            durable.last_status.map(|it| it.status),
                             sim.now(),
                         );
                     }
@@ -280,7 +282,7 @@ impl Record {
                 Change::PutIncident(incident) => self.incident_committed(sim, incident, changes),
                 Change::PutOverrides(_, saved) => self.overrides_saved(sim, &saved.list),
                 Change::RemoveOverrides(_) => self.overrides_saved(sim, &[]),
-                Change::PutRow(row) => rows.push((row, self.messages.stored(sim, row))),
+                Change::PutOutboxEntry(row) => rows.push((row, self.messages.stored(sim, row))),
                 _ => {}
             }
         }

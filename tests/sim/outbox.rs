@@ -11,8 +11,8 @@ use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::{
     self, Delivery, DeliveryOutcome, Failure, Input, Limits, Report,
 };
-use vigilmon_common::notify::row::{OutboxEntry, RowState, RowSubject};
-use vigilmon_engine::engine::{Notifier, Waiting};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntryState, OutboxEntrySubject};
+use vigilmon_engine::engine::{Notifier, PendingNotification};
 use vigilmon_engine::notify::Channels;
 use vigilmon_runtime::clock::ClockSteps;
 use vigilmon_store::{Change, StateStore};
@@ -54,7 +54,7 @@ impl Notifier for Mailbox {
 
     fn channel_changed(&self, _: &Channel) {}
 
-    async fn waiting(&self, _: ChannelId) -> Option<Vec<Waiting>> {
+    async fn waiting(&self, _: ChannelId) -> Option<Vec<PendingNotification>> {
         None
     }
 }
@@ -76,7 +76,7 @@ pub(crate) async fn run(
         }
     }
     let mut responses = BTreeMap::new();
-    let stored = state.load().await.ok()?.rows.into_values().collect();
+    let stored = state.load().await.ok()?.outbox.into_values().collect();
     // As in the product, held outbox entries are evaluated again after a start.
     let mut inputs = vec![Input::Added(stored), Input::SilenceEnded];
     loop {
@@ -89,30 +89,32 @@ pub(crate) async fn run(
             && sim.has(Defect::OutboxWithoutOrder)
         {
             for entry in entries.iter_mut().filter(|entry| !entry.is_waiting()) {
-                entry.subject = RowSubject::Incident(IncidentId::from_bytes(rng.id()));
+                entry.subject = OutboxEntrySubject::Incident(IncidentId::from_bytes(rng.id()));
             }
         }
         let finished = inputs.iter().find_map(|input| match input {
-            Input::Finished { row, .. } => Some(*row),
+            Input::Finished { entry_id: row, .. } => Some(*row),
             _ => None,
         });
         let (now, stepped) = steps.now();
         let mut effects = delivery::Effects::default();
         for input in stepped.map(Input::ClockSet).into_iter().chain(inputs) {
-            effects.then(delivery.on(input, now, &mut || engine.next_row()));
+            effects.then(delivery.on(input, now, &mut || engine.next_outbox_id()));
         }
         for change in &effects.changes {
             if let delivery::Change::Save(entry) | delivery::Change::Settle(entry) = change {
                 sim.record().messages.changed(sim, entry);
-                if matches!(entry.state, RowState::Suppressed(_)) && finished == Some(entry.id) {
+                if matches!(entry.state, OutboxEntryState::Suppressed(_))
+                    && finished == Some(entry.id)
+                {
                     engine.undelivered(entry).await;
                 }
             }
         }
         if !effects.changes.is_empty() {
             let changes = effects.changes.into_iter().map(|change| match change {
-                delivery::Change::Save(entry) => Change::PutRow(Box::new(entry)),
-                settled => Change::RemoveRow(settled.row()),
+                delivery::Change::Save(entry) => Change::PutOutboxEntry(Box::new(entry)),
+                settled => Change::RemoveOutboxEntry(settled.entry_id()),
             });
             state.commit(changes.collect()).await.ok()?;
         }
@@ -160,8 +162,8 @@ pub(crate) async fn run(
         ) {
             (Ok(input), _) => input?,
             (Err(_), Some(first)) if first.key().0 <= sim.now() => Input::Finished {
-                row: first.key().1,
-                answer: first.remove(),
+                entry_id: first.key().1,
+                outcome: first.remove(),
                 random: rng.number(),
             },
             (Err(_), _) => Input::Tick,

@@ -236,14 +236,14 @@ impl<'a> Recovery<'a> {
             for (region, agents) in self.agents.iter().enumerate() {
                 let is_expected = monitor.is_active && sim.world.regions_of(spec).contains(&region);
                 let expected = vec![
-                    (spec.meaning(), spec.interval);
+                    (spec.check_hash(), spec.interval);
                     if is_expected { agents.len().min(2) } else { 0 }
                 ];
                 let held = agents
                     .iter()
                     .filter_map(|&agent| record.agents[agent].assigned.get(&number));
                 sim.require(
-                    held.map(|it| (it.meaning, it.interval)).eq(expected),
+                    held.map(|it| (it.check_hash, it.interval)).eq(expected),
                     "assignments converge to the configuration",
                     &spec.name,
                 );
@@ -282,12 +282,12 @@ impl<'a> Recovery<'a> {
                 continue;
             };
             // An incident also waits for a lost region that became redundant after it had failed.
-            let mut named = open.named.iter().filter(|region| {
+            let mut affected_regions = open.affected_regions.iter().filter(|region| {
                 let is_lost = self.agents[sim.world.region(region.as_str())].is_empty();
                 spec.regions.contains(region) || (is_lost && assigned.regions.contains(region))
             });
-            let all_named_live =
-                named.all(|region| watching.contains(&sim.world.region(region.as_str())));
+            let all_named_live = affected_regions
+                .all(|region| watching.contains(&sim.world.region(region.as_str())));
             let bound = self.resolution_bound(spec, !all_named_live);
             let rules_out_quorum = watching.len() > spec.regions.len() - needed;
             if rules_out_quorum || watching.len() >= needed {

@@ -14,7 +14,7 @@ use vigilmon_common::session::coordinator::{
     Admitted, CREDITS, Closed, CoordinatorEnd, Effect, Input,
 };
 use vigilmon_common::session::messages::{Ack, AgentMessage, CoordinatorMessage};
-use vigilmon_engine::engine::{Arrival, SESSION_QUEUE, ToAgent};
+use vigilmon_engine::engine::{ConnectingAgent, SESSION_QUEUE, ToAgent};
 use vigilmon_proto::convert::session::{agent_message_from_wire, batch_from_wire};
 use vigilmon_proto::v1;
 use vigilmon_runtime::clock::ClockSteps;
@@ -66,7 +66,7 @@ pub(crate) async fn serve(
         panic!("the session did not begin with Hello")
     };
     let sent = sim.now() - delay;
-    let arrival = Arrival {
+    let arrival = ConnectingAgent {
         token: token(sim.world.agents[agent]),
         name: hello.name.clone(),
         region: hello.region.clone(),
@@ -193,7 +193,7 @@ impl Session<'_> {
                 Input::CheckNow(request)
             }
             ToAgent::Delta(delta) => Input::Delta(delta),
-            ToAgent::AskSummary(monitors) => Input::AskSummary(monitors),
+            ToAgent::RequestSummary(monitors) => Input::RequestSummary(monitors),
             ToAgent::Close(why) => Input::Leave(why),
         }
     }
@@ -233,7 +233,7 @@ impl Session<'_> {
             }
             Effect::Summary(mut entries) => {
                 sim.record()
-                    .summarised(agent, sim.now() - self.delay, hidden_delay);
+                    .summarized(agent, sim.now() - self.delay, hidden_delay);
                 for entry in &mut entries {
                     self.reported_monitors.insert(entry.monitor);
                     if sim.has(Defect::SummaryInventsAnUp)
@@ -249,7 +249,7 @@ impl Session<'_> {
             Effect::Health(health) => {
                 self.keepalive_delays.truncate(7);
                 self.keepalive_delays.push_front(self.delay);
-                engine.agent_said(self.id, Some(health), None);
+                engine.record_agent_status(self.id, Some(health), None);
             }
             Effect::WantSnapshot => {
                 inputs.push_back(Input::Snapshot(engine.snapshot(self.id).await.ok()?))
@@ -263,11 +263,11 @@ impl Session<'_> {
                 return None;
             }
             Effect::Rejected(rejects) if !sim.has(Defect::RejectsIgnored) => {
-                engine.agent_said(self.id, None, Some(rejects))
+                engine.record_agent_status(self.id, None, Some(rejects))
             }
             Effect::Rejected(_)
             | Effect::Gap(_)
-            | Effect::Answer { .. }
+            | Effect::CheckResponse { .. }
             | Effect::ClockOff(_)
             | Effect::AddressReport(_) => {}
         }
@@ -305,7 +305,7 @@ impl Session<'_> {
         let accepts = |monitor| engine.is_checked_from(monitor, &self.region);
         let results = self
             .end
-            .judge()
+            .validator()
             .usable_for(accepts, batch, now, &mut refused);
         self.coordinator
             .engine

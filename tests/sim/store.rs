@@ -69,7 +69,7 @@ impl StateStore for WatchedState {
                     *incident.up_spans = Default::default();
                 }
             }
-            if let Change::PutRow(entry) = change
+            if let Change::PutOutboxEntry(entry) = change
                 && sim.has(Defect::HeldStepsReleased)
                 && entry.is_held()
             {
@@ -111,7 +111,7 @@ impl StateStore for WatchedState {
         }
         for incident in state.incidents.values_mut() {
             if incident.scope == Scope::System && self.sim.has(Defect::QuarantineNotStored) {
-                incident.named.clear();
+                incident.affected_regions.clear();
             }
         }
         if self.sim.has(Defect::DependenciesNotStored) {
@@ -151,7 +151,7 @@ impl StateStore for WatchedState {
             state.maintenance = Default::default();
         }
         if self.sim.has(Defect::OutboxNotReloaded) {
-            state.rows.clear();
+            state.outbox.clear();
         }
         Ok(state)
     }

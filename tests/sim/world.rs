@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::Scope;
-use vigilmon_common::monitor::{HttpDraft, Known, Monitor, MonitorDraft, MonitorSpec, Severity};
+use vigilmon_common::monitor::{
+    HttpDraft, Monitor, MonitorDraft, MonitorSpec, Severity, ValidationContext,
+};
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 
@@ -263,7 +265,7 @@ impl World {
         for monitor in 0..monitors {
             let spec = world
                 .draft(monitor, 0, rng)
-                .check(&Known::default())
+                .check(&ValidationContext::default())
                 .unwrap();
             world
                 .monitors

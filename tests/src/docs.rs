@@ -52,7 +52,7 @@ fn fenced(text: &str, language: &str) -> Vec<String> {
 /// A reader's working directory. It contains the checkout's `proto`, and has Vigilmon and the
 /// Python environment in `PATH`.
 pub struct Reader {
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Reader {
@@ -62,18 +62,18 @@ impl Reader {
             TempDir::with_prefix("vigilmon-reader-").expect("a temporary directory can be created");
         symlink(root().join("proto"), directory.path().join("proto"))
             .expect("the symlink can be created");
-        Self { folder: directory }
+        Self { directory }
     }
 
     /// The working directory.
     #[must_use]
-    pub fn folder(&self) -> &Path {
-        self.folder.path()
+    pub fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
     /// Writes a file in the working directory.
     pub fn write(&self, name: &str, text: &str) {
-        let path = self.folder().join(name);
+        let path = self.directory().join(name);
         let directory = path.parent().expect("the path has a parent directory");
         fs::create_dir_all(directory).expect("the directory is writable");
         fs::write(path, text).expect("the directory is writable");
@@ -81,19 +81,19 @@ impl Reader {
 
     /// Creates a symlink in the working directory.
     pub fn link(&self, target: &Path, name: &str) {
-        symlink(target, self.folder().join(name)).expect("the symlink can be created");
+        symlink(target, self.directory().join(name)).expect("the symlink can be created");
     }
 
     /// Prepares a program to run in the reader's environment.
     #[must_use]
     pub fn plan(&self, program: &str) -> Plan {
-        let folder = |path: std::path::PathBuf| {
+        let directory = |path: std::path::PathBuf| {
             path.parent()
                 .expect("the path has a parent directory")
                 .to_owned()
         };
         let own = [
-            folder(programs::vigilmon("vigilmon")),
+            directory(programs::vigilmon("vigilmon")),
             programs::python_directory(),
             programs::tests().join("apps/integrators"),
         ];
@@ -101,13 +101,13 @@ impl Reader {
         let all = own.into_iter().chain(std::env::split_paths(&inherited));
         let all: OsString =
             std::env::join_paths(all).expect("no directory in PATH contains a colon");
-        let client = self.folder().join("client");
+        let client = self.directory().join("client");
         Plan::new(program)
             .env("PATH", all)
             .env("PYTHONPATH", client)
             .env("PYTHONDONTWRITEBYTECODE", "1")
-            .folder(self.folder())
-            .within(&namespaces::without_installation(self.folder()))
+            .directory(self.directory())
+            .within(&namespaces::without_installation(self.directory()))
     }
 
     /// Runs a program to completion.

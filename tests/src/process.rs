@@ -27,7 +27,7 @@ pub struct Plan {
     program: PathBuf,
     arguments: Vec<OsString>,
     environment: Vec<(OsString, OsString)>,
-    folder: Option<PathBuf>,
+    directory: Option<PathBuf>,
     account: Option<u32>,
     prefix: Vec<OsString>,
 }
@@ -40,7 +40,7 @@ impl Plan {
             program,
             arguments: vec![],
             environment: vec![],
-            folder: None,
+            directory: None,
             account: None,
             prefix: vec![],
         }
@@ -69,8 +69,8 @@ impl Plan {
 
     /// Sets the working directory.
     #[must_use]
-    pub fn folder(mut self, directory: impl Into<PathBuf>) -> Self {
-        self.folder = Some(directory.into());
+    pub fn directory(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.directory = Some(directory.into());
         self
     }
 
@@ -112,7 +112,7 @@ impl Plan {
         // The disk of a test machine may be almost full.
         command.env("VIGILMON_MIN_FREE_SPACE", "0");
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
-        if let Some(directory) = &self.folder {
+        if let Some(directory) = &self.directory {
             command.current_dir(directory);
         }
         command

@@ -30,7 +30,7 @@ impl Syncs {
             .args(["-shared", "-fPIC", "-o", LIBRARY])
             .args([format!("-DCONTROL=\"{}\"", control.display())])
             .args([programs::tests().join("src/syncs.c")])
-            .folder(directory.path())
+            .directory(directory.path())
             .command()
             .output()
             .expect("the C compiler can be started");

@@ -1,6 +1,6 @@
 //! Parses and evaluates assertions on responses.
 //!
-//! [`judge()`] turns a response into an outcome. Parsing ensures that user input can be evaluated
+//! [`evaluate()`] turns a response into an outcome. Parsing ensures that user input can be evaluated
 //! in bounded time and memory.
 
 mod evaluate;
@@ -10,8 +10,8 @@ mod path_guard;
 mod pattern;
 pub mod white_space;
 
-pub use evaluate::{CheckedResponse, Needed, Verdict, judge, judge_latency, needed};
+pub use evaluate::{BodyRequirement, CheckedResponse, Verdict, evaluate, evaluate_latency, needed};
 pub use json::{JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
 pub use label_pattern::{LabelPattern, LabelPatternSet, LabelValue};
-pub use path_guard::Refused;
+pub use path_guard::RejectedPath;
 pub use pattern::{InvalidPattern, PATTERN_MAX, Pattern};

@@ -11,7 +11,7 @@ use crate::annotations::Annotations;
 use crate::certificate::ExpiryWarnings;
 use crate::id::{ChannelId, MonitorId, ProjectId};
 use crate::name::{Name, Region};
-use crate::problem::InvalidWord;
+use crate::problem::InvalidKeyword;
 use crate::quorum::{Policy, Quorum};
 use crate::time::Time;
 
@@ -28,7 +28,7 @@ mod status_set;
 pub use check_hash::{CheckHash, CheckHasher};
 pub use compact::{CompactKind, CompactMonitor, CompactSpec};
 pub use destination::MovedSecrets;
-pub use draft::{Known, MonitorDraft};
+pub use draft::{MonitorDraft, ValidationContext};
 pub use fields::{description_field, fields, labels_field, notify_field, runbook_field};
 pub(crate) use invert::missing_capability;
 pub use invert::{INVERT, display_target};
@@ -217,9 +217,9 @@ impl Severity {
 }
 
 impl FromStr for Severity {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        Self::from_name(text).ok_or_else(|| InvalidWord {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
+        Self::from_name(text).ok_or_else(|| InvalidKeyword {
             value: text.to_owned(),
             allowed: "critical, warning or info",
         })

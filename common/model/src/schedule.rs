@@ -36,10 +36,10 @@ mod timers;
 pub use assignment::{Assignment, CheckSpec};
 pub use compact::CompactAssignment;
 pub use concurrency::{Limits, SCRIPTS_DEFAULT};
-pub use events::{CheckRequest, DueRun, Effect, Input, NO_MONITOR, Now, Refusal, Target, Ticket};
+pub use events::{CheckRequest, DueRun, Effect, Input, NO_MONITOR, Now, Rejection, Target, Ticket};
 pub use grid::Grid;
 pub use placement::Placement;
-pub use scheduler::{ASKS_PER_MONITOR, Scheduler};
+pub use scheduler::{REQUESTS_PER_MONITOR, Scheduler};
 
 #[cfg(test)]
 mod tests;

@@ -103,6 +103,6 @@ impl Stopwatch {
 
 /// The current time on the clock that Tokio's timers use.
 #[must_use]
-pub fn by_timers() -> tokio::time::Instant {
+pub fn tokio_now() -> tokio::time::Instant {
     tokio::time::Instant::now()
 }

@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use toml::de::{DeTable, DeValue};
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::{redact, scalar, text};
 
@@ -53,13 +53,13 @@ pub fn all_over(
 
 /// The error message that a daemon prints before it exits because of invalid settings.
 #[must_use]
-pub fn complaint(program: &str, problems: &Problems) -> String {
-    complaint_with_outcome(program, problems, "not starting")
+pub fn settings_error(program: &str, problems: &Problems) -> String {
+    settings_error_with_outcome(program, problems, "not starting")
 }
 
-/// Like [`complaint`], for a command that does not start a daemon. Tokens are masked.
+/// Like [`settings_error`], for a command that does not start a daemon. Tokens are masked.
 #[must_use]
-pub fn complaint_with_outcome(program: &str, problems: &Problems, outcome: &str) -> String {
+pub fn settings_error_with_outcome(program: &str, problems: &Problems, outcome: &str) -> String {
     let mut text = format!("{program}: invalid configuration\n");
     for problem in problems.as_slice() {
         text.push_str(&format!(
@@ -67,7 +67,7 @@ pub fn complaint_with_outcome(program: &str, problems: &Problems, outcome: &str)
             redact::mask_tokens(&problem.to_string())
         ));
     }
-    let count = counted(problems.as_slice().len(), "problem");
+    let count = pluralize(problems.as_slice().len(), "problem");
     text + &format!("found {count}; {outcome}\n")
 }
 
@@ -197,10 +197,10 @@ impl Settings {
     }
 
     /// Reads a boolean.
-    pub fn truth(&mut self, key: &str) -> Option<Sourced<bool>> {
+    pub fn boolean(&mut self, key: &str) -> Option<Sourced<bool>> {
         self.take(key, "true or false", |value| match value {
             Value::Bool(boolean) => Some(boolean),
-            Value::Text(text) => scalar::truth(&text).ok(),
+            Value::Text(text) => scalar::parse_bool(&text).ok(),
             _ => None,
         })
     }

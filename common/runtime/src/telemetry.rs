@@ -131,7 +131,7 @@ pub fn flush() {
     }
 }
 
-/// Whether the log thread runs. If so, print to stderr only with [`crate::terminal::complain`],
+/// Whether the log thread runs. If so, print to stderr only with [`crate::terminal::print_error`],
 /// because a direct write can block forever.
 #[must_use]
 pub fn is_queued() -> bool {

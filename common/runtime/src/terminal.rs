@@ -11,13 +11,13 @@ const EXIT_USAGE: u8 = 2;
 
 /// Prints a usage or configuration error, and returns its exit code.
 #[must_use]
-pub fn misused(text: &str) -> ExitCode {
-    complain(text);
+pub fn usage_error(text: &str) -> ExitCode {
+    print_error(text);
     ExitCode::from(EXIT_USAGE)
 }
 
 /// Prints to stderr, with tokens masked.
-pub fn complain(text: &str) {
+pub fn print_error(text: &str) {
     // A failed write to stderr cannot be reported.
     let _ = telemetry::write_stderr(text);
     telemetry::flush();
@@ -27,7 +27,7 @@ pub fn complain(text: &str) {
 pub fn print_usage_error(error: &clap::Error) {
     let text = error.to_string();
     if error.use_stderr() && contains_token(&text) {
-        complain(&text);
+        print_error(&text);
     } else {
         let _ = error.print();
     }

@@ -27,7 +27,7 @@ mod update;
 pub use directory::Accounts;
 pub use email::{Email, InvalidEmail};
 pub use error::AccountError;
-pub use links::{Joiner, LinkTarget};
+pub use links::{Invitee, LinkTarget};
 pub use update::{AccountChange, AuditEvent, Update};
 
 pub const INVITATION_LIFETIME: Duration = Duration::from_hours(7 * 24);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use vigilmon_model::id::ProjectId;
 use vigilmon_model::name::{REGION_MAX, Region};
-use vigilmon_model::problem::InvalidWord;
+use vigilmon_model::problem::InvalidKeyword;
 use vigilmon_model::time::Time;
 
 pub mod quota;
@@ -133,10 +133,10 @@ impl Plan {
 }
 
 impl FromStr for Plan {
-    type Err = InvalidWord;
+    type Err = InvalidKeyword;
 
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        Self::from_name(&text.trim().to_ascii_lowercase()).ok_or_else(|| InvalidWord {
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
+        Self::from_name(&text.trim().to_ascii_lowercase()).ok_or_else(|| InvalidKeyword {
             value: text.to_owned(),
             allowed: "free, paid or unlimited",
         })

@@ -34,7 +34,7 @@ pub const TOKEN_SESSIONS_MAX: usize = 500;
 pub type Digest = [u8; 32];
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum LinkRefused {
+pub enum LinkRejection {
     #[error("this link has already been used")]
     Used,
     #[error("this link has expired (links are valid for 10 minutes)")]
@@ -112,11 +112,11 @@ impl<P: Clone + PartialEq> WebSessions<P> {
     ///
     /// # Errors
     /// The link is unknown, used or expired.
-    pub fn look(&self, link: &Digest, now: Time) -> Result<(), LinkRefused> {
-        let link = self.links.get(link).ok_or(LinkRefused::Unknown)?;
+    pub fn look(&self, link: &Digest, now: Time) -> Result<(), LinkRejection> {
+        let link = self.links.get(link).ok_or(LinkRejection::Unknown)?;
         match link.grant {
-            None => Err(LinkRefused::Used),
-            Some(_) if now.since(link.created_at) >= LINK_FOR => Err(LinkRefused::Expired),
+            None => Err(LinkRejection::Used),
+            Some(_) if now.since(link.created_at) >= LINK_FOR => Err(LinkRejection::Expired),
             Some(_) => Ok(()),
         }
     }
@@ -125,10 +125,10 @@ impl<P: Clone + PartialEq> WebSessions<P> {
     ///
     /// # Errors
     /// The link is unknown, used or expired.
-    pub fn follow(&mut self, link: &Digest, now: Time) -> Result<P, LinkRefused> {
+    pub fn follow(&mut self, link: &Digest, now: Time) -> Result<P, LinkRejection> {
         self.look(link, now)?;
-        let link = self.links.get_mut(link).ok_or(LinkRefused::Unknown)?;
-        link.grant.take().ok_or(LinkRefused::Used)
+        let link = self.links.get_mut(link).ok_or(LinkRejection::Unknown)?;
+        link.grant.take().ok_or(LinkRejection::Used)
     }
 
     pub fn begin(&mut self, digest: Digest, grant: P, now: Time) {
@@ -288,10 +288,10 @@ mod tests {
             "a lookup does not consume the link"
         );
         assert_eq!(sessions.follow(&[1; 32], T), Ok("admin"));
-        assert_eq!(sessions.follow(&[1; 32], T), Err(LinkRefused::Used));
+        assert_eq!(sessions.follow(&[1; 32], T), Err(LinkRejection::Used));
         let late = T + LINK_FOR;
-        assert_eq!(sessions.follow(&[2; 32], late), Err(LinkRefused::Expired));
-        assert_eq!(sessions.follow(&[3; 32], T), Err(LinkRefused::Unknown));
+        assert_eq!(sessions.follow(&[2; 32], late), Err(LinkRejection::Expired));
+        assert_eq!(sessions.follow(&[3; 32], T), Err(LinkRejection::Unknown));
     }
 
     #[test]
@@ -321,7 +321,7 @@ mod tests {
         sessions.begin([254; 32], (tenant, SESSIONS_MAX), later);
         assert_eq!(sessions.follow(&[255; 32], later), Ok(operator));
         assert_eq!(sessions.request(&[255; 32], later), Some(operator));
-        assert_eq!(sessions.look(&[0; 32], later), Err(LinkRefused::Unknown));
+        assert_eq!(sessions.look(&[0; 32], later), Err(LinkRejection::Unknown));
         assert_eq!(sessions.request(&[0; 32], later), None);
     }
 
@@ -334,7 +334,7 @@ mod tests {
             sessions.link(digest, (), T + Duration::from_millis(n.into()));
         }
         assert_eq!(sessions.links.len(), LINKS_MAX);
-        assert_eq!(sessions.look(&[0; 32], T), Err(LinkRefused::Unknown));
+        assert_eq!(sessions.look(&[0; 32], T), Err(LinkRejection::Unknown));
     }
 
     #[test]

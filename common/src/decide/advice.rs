@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vigilmon_model::monitor::MonitorSpec;
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::quorum::{InvalidQuorum, Policy, Quorum};
 use vigilmon_model::rdap;
 
@@ -36,7 +36,7 @@ pub fn quorum_advice(spec: &MonitorSpec, view: Option<&View>) -> Option<String> 
         Err(InvalidQuorum::Unreachable { required, .. }) => Some(format!(
             "the quorum of {required} cannot be reached, because only {} can check the monitor; \
              lower the quorum or use `majority`",
-            counted(eligible, "region")
+            pluralize(eligible, "region")
         )),
         Err(InvalidQuorum::NoRegions) => {
             Some("no region can check the monitor, so it cannot alert".to_owned())
@@ -96,7 +96,7 @@ pub fn detection_bound(spec: &MonitorSpec, passing_regions: usize) -> Duration {
 #[must_use]
 pub fn detection_time(spec: &MonitorSpec, view: &View) -> Option<Duration> {
     let regions = view.regions.iter();
-    let passing = regions.filter(|region| region.standing == VoteState::Passing);
+    let passing = regions.filter(|region| region.vote_state == VoteState::Passing);
     let voting = match view.status {
         _ if view.eligible_regions() == 0 => return None,
         // The regions that wait for `down_after` have already detected the outage.

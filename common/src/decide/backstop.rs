@@ -2,7 +2,7 @@
 //!
 //! If no agent has passed the check for the monitor's [detection bound](super::detection_bound), a
 //! check is requested. If none has passed a minute later, and the monitor's latest notification does
-//! not report a failure, the monitor is overdue. [`crate::fleet::unjudged`] then notifies.
+//! not report a failure, the monitor is overdue. [`crate::fleet::unevaluated`] then notifies.
 //!
 //! Only passed checks are evidence here, so the rule needs nothing from the agents.
 
@@ -160,7 +160,7 @@ impl MonitorState {
     fn confirms_outage(&self, voter: &Voter, now: Time) -> bool {
         let rules = &self.rules;
         let has_lasted = voter.streak.as_ref().is_some_and(|it| {
-            it.started >= it.run_started + rules.constants.confirm_after
+            it.started >= it.streak_started_at + rules.constants.confirm_after
                 && it.started >= voter.down_since + rules.down_after
         });
         has_lasted

@@ -8,7 +8,7 @@ use super::durable::CompactDurable;
 use super::{LastStatus, MonitorState};
 use crate::incident::IncidentLogOf;
 use crate::uptime::ClockJump;
-use crate::warning::{DegradedWarning, Warned};
+use crate::warning::{DegradedWarning, WarningHistory};
 
 impl MonitorState {
     /// Splits the open incident's outage at a large step. Call it before [`Self::clock_set`], which
@@ -123,7 +123,7 @@ impl CompactDurable {
             incidents,
             muted_until_not_down: _,
             recovered: _,
-            said: last_status,
+            last_status,
             muted_regions: _,
             warned,
             flapping,
@@ -137,7 +137,7 @@ impl CompactDurable {
         if let Some(incident) = open {
             incident.scheduled.dependencies.clock_set(by_millis);
         }
-        let Warned {
+        let WarningHistory {
             degraded,
             // These are calendar dates.
             certificates: _,
@@ -148,7 +148,7 @@ impl CompactDurable {
                 seq: _,
                 since,
                 severity: _,
-                told: _,
+                notified: _,
             } = warning;
             since
         });

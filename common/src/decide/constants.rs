@@ -39,7 +39,7 @@ pub struct Constants {
     /// The longest wait for the confirmation checks of ancestors, whatever their timeouts.
     pub dependency_confirmation_max: Duration,
     /// The shortest time between two `monitors_unjudged` incidents of a project.
-    pub unjudged_spacing: Duration,
+    pub unevaluated_spacing: Duration,
     /// How long the backstop waits for the check that it has requested.
     pub backstop_delay: Duration,
     /// The number of consecutive inconclusive results that suspend an agent's vote.
@@ -65,7 +65,7 @@ impl Default for Constants {
             budget_per_monitor: PER_MONITOR,
             dependency_grace: Duration::from_secs(30),
             dependency_confirmation_max: Duration::from_mins(5),
-            unjudged_spacing: Duration::from_secs(60),
+            unevaluated_spacing: Duration::from_secs(60),
             backstop_delay: Duration::from_secs(60),
             inconclusive_max: 2,
             down_after_factor: 3,

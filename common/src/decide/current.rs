@@ -131,7 +131,8 @@ impl MonitorState {
                 .region_index()
                 .and_then(|index| self.regions.get(index));
             voter.is_failing(now, window)
-                && region.is_some_and(|it| it.is_down() && incident.named.contains(&it.name))
+                && region
+                    .is_some_and(|it| it.is_down() && incident.affected_regions.contains(&it.name))
         });
         let streaks = failing.filter_map(|voter| voter.streak.as_ref());
         let rank = |streak: &&Streak| {

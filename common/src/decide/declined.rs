@@ -177,7 +177,7 @@ impl MonitorState {
 
     /// When to call [`Self::request_missing_votes`]. The times of all monitors are spread over the warm-up.
     pub(super) fn missing_votes_due_at(&self) -> Option<Time> {
-        let lacks_votes = !self.rules.quorum.is_heard(self.count.reporting());
+        let lacks_votes = !self.rules.quorum.has_enough_votes(self.count.reporting());
         (lacks_votes && self.was_stored && !self.has_requested_votes).then(|| {
             self.created_at
                 + WARM_UP / 3

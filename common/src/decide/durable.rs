@@ -9,7 +9,7 @@ use vigilmon_model::name::Region;
 
 use super::{Durable, Flapping, LastStatus, PassedRegions, PendingOutage};
 use crate::incident::{Incident, IncidentLogOf};
-use crate::warning::Warned;
+use crate::warning::WarningHistory;
 
 /// The fields of [`Durable`], except for `passed`, which the regions hold.
 #[derive(Clone, Debug)]
@@ -17,9 +17,9 @@ pub(super) struct CompactDurable {
     pub(super) incidents: IncidentLogOf<Box<Incident>>,
     pub(super) muted_until_not_down: bool,
     pub(super) recovered: Box<[Region]>,
-    pub(super) said: Option<LastStatus>,
+    pub(super) last_status: Option<LastStatus>,
     pub(super) muted_regions: Box<[Region]>,
-    pub(super) warned: Sparse<Warned>,
+    pub(super) warned: Sparse<WarningHistory>,
     pub(super) flapping: Sparse<Flapping>,
     pub(super) pending: Option<Box<PendingOutage>>,
 }
@@ -33,7 +33,7 @@ pub(super) trait Empty: Clone + PartialEq + 'static {
     const EMPTY: &'static Self;
 }
 
-impl Empty for Warned {
+impl Empty for WarningHistory {
     const EMPTY: &'static Self = &Self {
         degraded: None,
         certificates: Vec::new(),
@@ -43,7 +43,7 @@ impl Empty for Warned {
 impl Empty for Flapping {
     const EMPTY: &'static Self = &Self {
         changes: Vec::new(),
-        told_at: None,
+        notified_at: None,
         held_since: None,
     };
 }
@@ -58,7 +58,7 @@ impl CompactDurable {
             },
             muted_until_not_down: durable.muted_until_not_down,
             recovered: durable.recovered.into(),
-            said: durable.said,
+            last_status: durable.last_status,
             muted_regions: durable.muted_regions.into(),
             warned: Sparse::new(durable.warned),
             flapping: Sparse::new(durable.flapping),
@@ -75,9 +75,9 @@ impl CompactDurable {
             },
             muted_until_not_down: self.muted_until_not_down,
             recovered: self.recovered.to_vec(),
-            said: self.said,
+            last_status: self.last_status,
             muted_regions: self.muted_regions.to_vec(),
-            warned: Warned::clone(&self.warned),
+            warned: WarningHistory::clone(&self.warned),
             flapping: Flapping::clone(&self.flapping),
             pending: self.pending.clone(),
             passed,

@@ -89,11 +89,16 @@ impl MonitorState {
         let Some(incident) = &self.durable.incidents.open else {
             return;
         };
-        let named = |region: &&RegionState| incident.named.binary_search(&region.name).is_ok();
+        let affected_regions = |region: &&RegionState| {
+            incident
+                .affected_regions
+                .binary_search(&region.name)
+                .is_ok()
+        };
         let recovered = self
             .regions
             .iter()
-            .filter(named)
+            .filter(affected_regions)
             .filter(|region| region.recovered);
         if !recovered
             .clone()
@@ -108,7 +113,7 @@ impl MonitorState {
     /// Whether enough regions are reporting, and too few vote Down for a global incident.
     pub(super) fn is_not_down(&self) -> bool {
         let quorum = self.rules.quorum;
-        quorum.is_heard(self.count.reporting()) && !quorum.is_met(self.count.down)
+        quorum.has_enough_votes(self.count.reporting()) && !quorum.is_met(self.count.down)
     }
 
     /// Derives the status from the votes, and publishes it if it has changed.
@@ -116,7 +121,7 @@ impl MonitorState {
         let quorum = self.rules.quorum;
         let status = match self.activity {
             Activity::Paused | Activity::Removed => Status::Paused,
-            Activity::Active if !quorum.is_heard(self.count.reporting()) => Status::Unknown,
+            Activity::Active if !quorum.has_enough_votes(self.count.reporting()) => Status::Unknown,
             Activity::Active if self.scope() == Some(Scope::Global) => Status::Down,
             Activity::Active if self.durable.muted_until_not_down => Status::Down,
             // Failed checks alone never make a monitor up, even before they open an incident.
@@ -127,7 +132,7 @@ impl MonitorState {
         if status != Status::Unknown {
             self.votes_reset_at = None;
         }
-        let published = self.durable.said;
+        let published = self.durable.last_status;
         if status != self.status {
             self.status = status;
             // The brief, unpublished Unknown after a restart must not reset the status's start
@@ -151,7 +156,7 @@ impl MonitorState {
                 to: status,
             });
             let since = self.since;
-            self.durable.said = Some(LastStatus { status, since });
+            self.durable.last_status = Some(LastStatus { status, since });
             self.unsaved = true;
         }
     }
@@ -174,7 +179,7 @@ impl MonitorState {
     }
 
     pub(super) fn published_status(&self) -> Option<Status> {
-        self.durable.said.map(|published| published.status)
+        self.durable.last_status.map(|published| published.status)
     }
 
     /// Whether the warm-up period, in which agents reconnect, is still running.

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::time::Time;
 
 use super::MonitorState;
@@ -34,10 +34,10 @@ pub(super) enum Decision<'a> {
 impl MonitorState {
     /// The evidence for a decision. The votes must have just been counted.
     pub(super) fn evidence(&self, decision: &Decision<'_>, now: Time) -> Evidence {
-        let (rule, otherwise) = self.describe_decision(decision, now);
+        let (rule, counterfactual) = self.describe_decision(decision, now);
         Evidence {
             rule,
-            otherwise,
+            counterfactual,
             ..self.votes(now)
         }
     }
@@ -48,7 +48,7 @@ impl MonitorState {
             rule: String::new(),
             policy: self.rules.policy.to_string(),
             required: self.rules.quorum.required(),
-            otherwise: String::new(),
+            counterfactual: String::new(),
             regions: self.region_votes(now),
             heartbeat: None,
         }
@@ -62,7 +62,7 @@ impl MonitorState {
 
     fn region_evidence(&self, index: usize, now: Time) -> RegionEvidence {
         let region = &self.regions[index];
-        let (vote_state, because) = match self.describe_disconnection(index, now) {
+        let (vote_state, no_vote_reason) = match self.describe_disconnection(index, now) {
             Some(disconnected) if region.vote == Some(Vote::Up) => (VoteState::Stale, disconnected),
             Some(_) | None => self.vote_state(index, now),
         };
@@ -73,9 +73,9 @@ impl MonitorState {
         agents.sort_by_key(|agent| agent.agent);
         RegionEvidence {
             region: region.name.clone(),
-            standing: vote_state,
+            vote_state,
             confirmed: region.confirmed,
-            because,
+            no_vote_reason,
             agents,
         }
     }
@@ -257,7 +257,7 @@ impl MonitorState {
                 ),
                 format!(
                     "with one down vote, or fewer than {}, the incident would have stayed open",
-                    counted(required, "up vote"),
+                    pluralize(required, "up vote"),
                 ),
             ),
             Decision::Closed(Resolution::Unobserved) => (
@@ -331,7 +331,7 @@ impl MonitorState {
             .filter(|region| region.confirmed)
             .count();
         let spare = confirmed.saturating_sub(self.rules.quorum.required().into());
-        format!("with {}", counted(spare + 1, "fewer confirmed down vote"))
+        format!("with {}", pluralize(spare + 1, "fewer confirmed down vote"))
     }
 
     fn describe_refutation(&self) -> String {
@@ -380,7 +380,7 @@ impl MonitorState {
             .count
             .live_up
             .saturating_sub(self.rules.quorum.refuting());
-        format!("with {}", counted(spare + 1, "fewer up vote"))
+        format!("with {}", pluralize(spare + 1, "fewer up vote"))
     }
 
     fn describe_regional_failure(&self, indexes: &[usize]) -> (String, String) {
@@ -399,7 +399,7 @@ impl MonitorState {
             format!(
                 "with one different result from there within {after}, no incident would have \
                  opened; with {}, it would have been global",
-                counted(missing, "more confirmed down vote"),
+                pluralize(missing, "more confirmed down vote"),
             ),
         )
     }
@@ -437,8 +437,8 @@ fn agent_evidence(voter: &Voter, now: Time) -> AgentEvidence {
         outcome: streak.map(|streak| streak.kind),
         reason: streak.and_then(|streak| streak.reason.as_deref().cloned()),
         age: streak.map_or(Duration::ZERO, |streak| now.since(streak.started)),
-        run_started: streak.map(|streak| streak.run_started),
-        run_length: streak.map_or(0, |streak| streak.run_length),
+        streak_started_at: streak.map(|streak| streak.streak_started_at),
+        streak_length: streak.map_or(0, |streak| streak.streak_length),
         trace: streak.and_then(|streak| streak.trace.clone()),
     }
 }

@@ -166,10 +166,10 @@ impl MonitorState {
         };
         // An expired domain opens an incident instead.
         let is_expired_domain = expiry.is_domain() && expires_at <= now;
-        if is_expired_domain || self.durable.warned.has_told(expires_at, threshold) {
+        if is_expired_domain || self.durable.warned.has_warned(expires_at, threshold) {
             return;
         }
-        self.durable.warned.tell(expires_at, threshold);
+        self.durable.warned.record(expires_at, threshold);
         let warning = self.expiry_warning(expiry, threshold, now);
         effects.extend([Effect::Warning(warning), Effect::Save]);
     }
@@ -228,7 +228,7 @@ impl MonitorState {
             reason: Reason::new(ReasonCode::CertificateRevoked, text),
             certificate: None,
             monitor: self.facts.expand(),
-            told: Vec::new(),
+            notified: Vec::new(),
         };
         effects.extend([Effect::Warning(Box::new(warning)), Effect::Save]);
     }
@@ -240,11 +240,11 @@ impl MonitorState {
             self.rules.expiry_warnings.as_ref(),
             &mut self.durable.warned,
         );
-        if warnings.is_none_or(ExpiryWarnings::is_disabled) || warned.has_told(date, threshold) {
+        if warnings.is_none_or(ExpiryWarnings::is_disabled) || warned.has_warned(date, threshold) {
             return false;
         }
-        warned.tell(date, threshold);
-        warned.has_told(date, threshold)
+        warned.record(date, threshold);
+        warned.has_warned(date, threshold)
     }
 
     fn expiry_warning(&self, expiry: &Expiry, threshold: Duration, now: Time) -> Box<Warning> {
@@ -282,7 +282,7 @@ impl MonitorState {
             reason: Reason::new(code, text),
             certificate: expiry.name().map(str::to_owned),
             monitor: self.facts.expand(),
-            told: Vec::new(),
+            notified: Vec::new(),
         })
     }
 }

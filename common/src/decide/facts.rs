@@ -1,4 +1,4 @@
-//! Builds the [`MonitorFacts`] of incidents and warnings from the monitor, which the state shares with
+//! Builds the [`MonitorDetails`] of incidents and warnings from the monitor, which the state shares with
 //! its caller.
 
 use std::collections::BTreeMap;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use vigilmon_model::id::MonitorId;
 use vigilmon_model::monitor::{CheckHash, CompactMonitor};
 
-use crate::incident::{MonitorFacts, Subject};
+use crate::incident::{MonitorDetails, Subject};
 
 #[derive(Clone, Debug)]
 pub(super) struct Facts(pub(super) Arc<CompactMonitor>);
@@ -28,9 +28,9 @@ impl Facts {
         self.0.spec.kind.expand().target_hash(self.0.spec.invert)
     }
 
-    pub(super) fn expand(&self) -> MonitorFacts {
+    pub(super) fn expand(&self) -> MonitorDetails {
         let spec = &self.0.spec;
-        MonitorFacts {
+        MonitorDetails {
             id: self.0.id,
             name: spec.name.to_string(),
             kind: spec.kind.as_str().to_owned(),

@@ -24,7 +24,7 @@ pub struct Flapping {
     /// The times of the latest openings, widenings and relapses, oldest first.
     pub changes: Vec<Time>,
     /// The time of the last "up for now" notification.
-    pub told_at: Option<Time>,
+    pub notified_at: Option<Time>,
     /// When the hold on the open incident's resolution began. A Down vote clears it; a restart does
     /// not.
     pub held_since: Option<Time>,
@@ -61,10 +61,10 @@ impl Flapping {
         now: Time,
         constants: &Constants,
     ) -> Option<String> {
-        if self.told_at.is_some_and(|at| now < at + HOUR) {
+        if self.notified_at.is_some_and(|at| now < at + HOUR) {
             return None;
         }
-        self.told_at = Some(now);
+        self.notified_at = Some(now);
         let hold = duration::format(constants.flap_hold);
         let state = match self.held_since {
             Some(_) => "up",
@@ -84,10 +84,10 @@ impl Flapping {
     pub(crate) fn times(&mut self) -> impl Iterator<Item = &mut Time> {
         let Self {
             changes,
-            told_at,
+            notified_at,
             held_since,
         } = self;
-        changes.iter_mut().chain(told_at).chain(held_since)
+        changes.iter_mut().chain(notified_at).chain(held_since)
     }
 }
 
@@ -208,7 +208,7 @@ impl MonitorState {
                 .regions
                 .iter()
                 .filter(|it| it.confirmed && self.has_lasting_failure(it));
-            confirmed.map(|region| region.run_started).min()
+            confirmed.map(|region| region.streak_started_at).min()
         } else if self.rules.quorum.is_met(self.count.deciding) {
             self.count_change(now);
             Some(self.quorum_down_since(now))

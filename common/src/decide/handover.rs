@@ -87,5 +87,5 @@ fn contradicted(voter: &Voter, peer: &Streak) -> bool {
         true => own.last_opposite,
         false => Some(own.started),
     };
-    opposite_at.is_some_and(|at| at >= peer.run_started)
+    opposite_at.is_some_and(|at| at >= peer.streak_started_at)
 }

@@ -14,7 +14,7 @@ use super::flapping::Flapping;
 use super::pending::PendingOutage;
 use super::view::Status;
 use crate::incident::{ActionKind, Incident, IncidentLogOf};
-use crate::warning::{Warned, Warning};
+use crate::warning::{Warning, WarningHistory};
 
 /// An event for a monitor's state machine.
 #[derive(Clone, Debug)]
@@ -117,12 +117,12 @@ pub struct DurableOf<I> {
     /// The open incident's affected regions that have voted Up since their last Down, sorted.
     pub recovered: Vec<Region>,
     /// The last published status, so that a restart changes neither the status nor its start time.
-    pub said: Option<LastStatus>,
+    pub last_status: Option<LastStatus>,
     /// The regions that were failing at a manual resolution, sorted. Each must vote Up before it
     /// can open another regional incident.
     pub muted_regions: Vec<Region>,
     /// The warnings already sent.
-    pub warned: Warned,
+    pub warned: WarningHistory,
     pub flapping: Flapping,
     /// The outage that waits for `down_after`.
     pub pending: Option<Box<PendingOutage>>,
@@ -135,9 +135,9 @@ impl Default for Durable {
             incidents: IncidentLogOf::default(),
             muted_until_not_down: false,
             recovered: Vec::new(),
-            said: None,
+            last_status: None,
             muted_regions: Vec::new(),
-            warned: Warned::default(),
+            warned: WarningHistory::default(),
             flapping: Flapping::default(),
             pending: None,
             passed: None,

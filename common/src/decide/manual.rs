@@ -11,7 +11,7 @@ use vigilmon_model::time::Time;
 
 use super::rounds::check_now;
 use super::{Effect, MonitorState};
-use crate::incident::{ActionKind, Author, Refusal, Resolution};
+use crate::incident::{ActionKind, Author, Rejection, Resolution};
 
 impl MonitorState {
     /// Requests checks that count as votes, from a region's agents that disagree with a manual check.
@@ -47,12 +47,12 @@ impl MonitorState {
         action: ActionKind,
         now: Time,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         if let ActionKind::Resolve { force } = action {
             return self.resolve(by, force, now, effects);
         }
         let changed = self.durable.incidents.act(by, action, now);
-        self.transition(changed.ok_or(Refusal::NotOpen)?, effects);
+        self.transition(changed.ok_or(Rejection::NotOpen)?, effects);
         Ok(())
     }
 
@@ -62,11 +62,11 @@ impl MonitorState {
         force: bool,
         now: Time,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), Refusal> {
-        self.incident().ok_or(Refusal::NotOpen)?;
+    ) -> Result<(), Rejection> {
+        self.incident().ok_or(Rejection::NotOpen)?;
         let failing = self.count.down;
         if failing > 0 && !force {
-            return Err(Refusal::StillDown {
+            return Err(Rejection::StillDown {
                 failing,
                 assigned: self.rules.quorum.assigned(),
             });

@@ -23,7 +23,7 @@ use crate::incident::Scope;
 impl MonitorState {
     /// The indexes of the regions whose missing votes no longer keep the incident global.
     pub(super) fn disregarded_regions(&self, now: Time) -> Vec<usize> {
-        let has_verdict = self.rules.quorum.is_heard(self.count.reporting());
+        let has_verdict = self.rules.quorum.has_enough_votes(self.count.reporting());
         let is_disregarded = |&index: &usize| {
             let is_repaired = self.repaired_at() > self.last_failed_at(index);
             // A connected agent has no vote until it reaches `failures`, such as after an edit.
@@ -71,8 +71,11 @@ impl MonitorState {
 
     /// The latest repair in an affected region that still has a live Up vote.
     pub(super) fn repaired_at(&self) -> Option<Time> {
-        let named = &self.incident()?.named;
-        let regions = self.regions.iter().filter(|it| named.contains(&it.name));
+        let affected_regions = &self.incident()?.affected_regions;
+        let regions = self
+            .regions
+            .iter()
+            .filter(|it| affected_regions.contains(&it.name));
         let repaired = regions.filter(|it| it.is_live_up() && !it.awaits_repair);
         repaired.map(|it| it.repaired_at).max()
     }
@@ -90,7 +93,7 @@ impl MonitorState {
     /// of a quarantined region do so only if it is affected, or it would hold every later incident.
     pub(super) fn silence_ends_at(&self, index: usize) -> Option<Time> {
         let region = &self.regions[index];
-        let is_affected = self.incident()?.named.contains(&region.name);
+        let is_affected = self.incident()?.affected_regions.contains(&region.name);
         let failed_at = self
             .last_failed_at(index)
             .filter(|_| is_affected || !region.abstains);

@@ -26,7 +26,7 @@ impl MonitorState {
         let mutes_monitor = incident.scope == Scope::Global && !self.is_not_down();
         let may_be_failing = |region: &&RegionState| {
             region.is_down()
-                || (incident.named.contains(&region.name) && !region.recovered)
+                || (incident.affected_regions.contains(&region.name) && !region.recovered)
                 || (mutes_monitor && region.is_eligible() && region.vote.is_none())
         };
         let regions = self.regions.iter().filter(may_be_failing);
@@ -91,7 +91,8 @@ impl MonitorState {
         let mut streaks = self.voters_in(index).filter_map(|it| it.streak.as_ref());
         self.regions[index].is_live_up()
             && (!self.durable.muted_until_not_down
-                || streaks
-                    .any(|it| !it.is_down() && it.started >= it.run_started + LASTING_RELAPSE))
+                || streaks.any(|it| {
+                    !it.is_down() && it.started >= it.streak_started_at + LASTING_RELAPSE
+                }))
     }
 }

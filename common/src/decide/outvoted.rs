@@ -57,7 +57,7 @@ impl MonitorState {
                 Some(Vote::Up) => streaks.any(|streak| {
                     !streak.is_down()
                         && streak.started > failing.down_since
-                        && streak.run_started < failing.newest
+                        && streak.streak_started_at < failing.newest
                 }),
                 // A total outage is no evidence that the quarantined region has recovered.
                 Some(Vote::Down) => {

@@ -190,16 +190,16 @@ impl MonitorState {
     }
 
     /// Requests the deadline checks together with the confirmation checks, if `down_after` will
-    /// elapse while those hang. `took` is the duration of the first failed check.
+    /// elapse while those hang. `duration` is the duration of the first failed check.
     pub(super) fn anticipate_deadline(
         &mut self,
-        took: Duration,
+        duration: Duration,
         now: Time,
         effects: &mut Vec<Effect>,
     ) {
         let wait = self.rules.down_after;
         // With several consecutive confirmation checks, the last one starts after such a deadline.
-        if wait.is_zero() || wait >= took.min(self.rules.timeout) || self.rules.failures > 1 {
+        if wait.is_zero() || wait >= duration.min(self.rules.timeout) || self.rules.failures > 1 {
             return;
         }
         let nonce = self.next_nonce(now);

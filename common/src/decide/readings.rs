@@ -79,7 +79,7 @@ impl MonitorState {
         now: Time,
     ) {
         let applies = self.activity == Activity::Active
-            && result.meaning == self.check_hash
+            && result.check_hash == self.check_hash
             && result.started <= now + FUTURE_MAX;
         let voter = self.voter_of(result.agent).map(|at| &self.voters[at]);
         let Some(voter) = voter.filter(|voter| applies && self.takes_part(voter)) else {
@@ -95,7 +95,7 @@ impl MonitorState {
         };
         // The current median does not describe the time of a late result.
         let is_timely = now < result.started + self.rules.interval;
-        let own = (!result.outcome.is_down()).then_some(result.took);
+        let own = (!result.outcome.is_down()).then_some(result.duration);
         let response_time = median.filter(|_| is_timely).or(own);
         let causes = &mut Causes::default();
         if let Some(reason) = result.outcome.reason() {
@@ -140,8 +140,8 @@ impl MonitorState {
         let mut latest = [(Time::EPOCH, 0_u64); REGIONS_MAX];
         let latest = latest.get_mut(..self.regions.len())?;
         for (voter, streak) in self.latest_results(now).filter(|(_, it)| !it.is_down()) {
-            if let Some((index, took)) = voter.region_index().zip(streak.took) {
-                let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
+            if let Some((index, duration)) = voter.region_index().zip(streak.duration) {
+                let micros = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
                 latest[index] = latest[index].max((streak.started, micros));
             }
         }

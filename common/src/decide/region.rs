@@ -50,7 +50,7 @@ pub(super) struct RegionState {
     turned_down: Option<Time>,
     /// When a majority of the agents had begun their current streak. Valid only for a live Down
     /// vote.
-    pub(super) run_started: Time,
+    pub(super) streak_started_at: Time,
     /// The start of the newest result behind a live Down vote.
     pub(super) newest: Time,
     /// Whether the region has had a live Up vote since its last Down.
@@ -113,7 +113,7 @@ impl RegionState {
             critical: false,
             down_since: Time::EPOCH,
             turned_down: None,
-            run_started: Time::EPOCH,
+            streak_started_at: Time::EPOCH,
             newest: Time::EPOCH,
             recovered: false,
             awaits_repair: true,
@@ -161,7 +161,7 @@ impl RegionState {
             critical: _,
             down_since,
             turned_down,
-            run_started,
+            streak_started_at,
             newest,
             recovered: _,
             awaits_repair: _,
@@ -172,7 +172,7 @@ impl RegionState {
         } = self;
         for at in [
             down_since,
-            run_started,
+            streak_started_at,
             newest,
             repaired_at,
             rechecked_streak,
@@ -249,11 +249,12 @@ fn tally_region<'a>(
         scratch.down.push(voter.down_since);
         scratch.turned.push(voter.turned_down);
         if streak.is_down() && voter.renewed {
-            scratch.runs.push(streak.run_started);
+            scratch.runs.push(streak.streak_started_at);
             newest = newest.max(streak.started);
             in_window += usize::from(decisive_from.is_none_or(|at| streak.started >= at));
-            repeated +=
-                usize::from(streak.started >= streak.run_started + rules.constants.confirm_after);
+            repeated += usize::from(
+                streak.started >= streak.streak_started_at + rules.constants.confirm_after,
+            );
         }
     }
     let majority = |n: usize| n * 2 > total;
@@ -280,7 +281,7 @@ fn tally_region<'a>(
         region.turned_down = nth(&mut scratch.turned, total / 2);
     }
     if region.is_live_down() {
-        region.run_started = nth(&mut scratch.runs, total / 2);
+        region.streak_started_at = nth(&mut scratch.runs, total / 2);
     }
     region.raw_vote = region.vote;
     if region.abstains {

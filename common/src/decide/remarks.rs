@@ -9,7 +9,7 @@ use super::{MonitorState, Status, StatusSummary};
 
 /// What the status of a monitor does not show. Most monitors have nothing.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Remarks {
+pub struct StatusNotes {
     /// The notes of the open warnings about partial failures.
     pub notes: String,
     /// When the first of those warnings was raised.
@@ -19,7 +19,7 @@ pub struct Remarks {
     pub revocation: Option<Arc<Revocation>>,
 }
 
-impl Remarks {
+impl StatusNotes {
     /// The summary for the dashboard's lists, in which a partial failure counts as degraded.
     #[must_use]
     pub fn apply_to(&self, mut summary: StatusSummary) -> StatusSummary {
@@ -33,7 +33,7 @@ impl Remarks {
 impl MonitorState {
     /// Allocates only if there are any, so it can be called after each input.
     #[must_use]
-    pub fn remarks(&self) -> Option<Remarks> {
+    pub fn remarks(&self) -> Option<StatusNotes> {
         let warned_at = self.partial_warnings().map(|(_, open)| open.since).min();
         let mut assigned = self
             .voters
@@ -41,7 +41,7 @@ impl MonitorState {
             .filter(|it| it.assigned && self.status == Status::Up);
         let hint = assigned.find_map(|it| it.hint.clone());
         let revocation = self.revocation().cloned();
-        (warned_at.is_some() || hint.is_some() || revocation.is_some()).then(|| Remarks {
+        (warned_at.is_some() || hint.is_some() || revocation.is_some()).then(|| StatusNotes {
             revocation,
             notes: self.warning_notes(),
             warned_at,

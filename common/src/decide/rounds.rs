@@ -55,7 +55,7 @@ impl Round {
     }
 
     fn has_requested(&self, run: Option<Run>) -> bool {
-        matches!(run, Some(Run::Asked { nonce, .. }) if self.nonces.contains(&nonce))
+        matches!(run, Some(Run::OnDemand { nonce, .. }) if self.nonces.contains(&nonce))
     }
 }
 
@@ -199,9 +199,9 @@ impl MonitorState {
         for index in 0..self.regions.len() {
             let due = self.regional_due_at(index).filter(|&at| at <= now);
             let region = &mut self.regions[index];
-            let needs_recheck = region.rechecked_streak != region.run_started;
+            let needs_recheck = region.rechecked_streak != region.streak_started_at;
             if due.is_some_and(|at| needs_recheck && region.newest < at) {
-                region.rechecked_streak = region.run_started;
+                region.rechecked_streak = region.streak_started_at;
                 let nonce = self.next_nonce(now);
                 self.recheck_down_agents(index, nonce, 1, None, effects);
             }
@@ -223,7 +223,7 @@ impl MonitorState {
             && !self.quarantined.contains(&region.name)
             && !self.is_muted(region);
         let after = self.rules.regional_after?;
-        (can_open && region.is_live_down()).then(|| region.run_started + after)
+        (can_open && region.is_live_down()).then(|| region.streak_started_at + after)
     }
 
     /// When to poll the Down regions next.

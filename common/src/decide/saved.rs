@@ -43,7 +43,7 @@ impl MonitorState {
             self.rules.built_in.clone(),
             self.rules.epoch,
         );
-        let check_hash = self.facts.0.spec.meaning();
+        let check_hash = self.facts.0.spec.check_hash();
         let resumed = !monitor.paused && self.activity == Activity::Paused;
         if resumed || check_hash != self.check_hash {
             let has_new_target = previous.target_hash() != self.facts.target_hash();
@@ -158,8 +158,13 @@ impl MonitorState {
         let Some(incident) = &self.durable.incidents.open else {
             return;
         };
-        let named = |region: &RegionState| incident.named.binary_search(&region.name).is_ok();
-        if self.regions.iter().any(named) {
+        let affected_regions = |region: &RegionState| {
+            incident
+                .affected_regions
+                .binary_search(&region.name)
+                .is_ok()
+        };
+        if self.regions.iter().any(affected_regions) {
             return;
         }
         self.count_votes(now);

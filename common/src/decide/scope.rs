@@ -14,7 +14,7 @@
 //! | regional | all up, and every affected region recovered or silent      | resolved (unobserved) |
 //! | regional | it has been [narrowed](super::narrowed) for ten minutes    | resolved (refuted)    |
 //!
-//! A region is affected (`named`) once its Down vote is confirmed, and has recovered if it voted Up
+//! A region is affected (`affected_regions`) once its Down vote is confirmed, and has recovered if it voted Up
 //! since its last Down. [`super::missing_votes`] decides which regions are disregarded. If regional
 //! incidents are disabled, an incident is resolved instead of narrowed: as refuted if the Up votes
 //! suffice, and otherwise as unobserved.
@@ -95,7 +95,7 @@ impl MonitorState {
             let deciding = self.region_indexes(|region| region.confirmed);
             return self.open(Scope::Global, &deciding, unmuted_at, now, effects);
         }
-        if !self.rules.quorum.is_heard(self.count.reporting()) {
+        if !self.rules.quorum.has_enough_votes(self.count.reporting()) {
             return false;
         }
         let lasting: Vec<usize> = (0..self.regions.len())
@@ -124,7 +124,7 @@ impl MonitorState {
         };
         let not_before = self.durable.incidents.last_ended_at.unwrap_or(Time::EPOCH);
         let pending = self.durable.pending.as_ref();
-        let mut onset = pending.map_or(first.run_started, |it| it.started_at);
+        let mut onset = pending.map_or(first.streak_started_at, |it| it.started_at);
         // While the monitor was up, an outage cannot precede its quorum by more than a vote window.
         // The last passes usually ensure that, but a region that returns from an absence has none.
         if scope == Scope::Global && matches!(self.status, Status::Up | Status::Degraded) {
@@ -147,7 +147,7 @@ impl MonitorState {
         self.refuted_since = None;
         let generation = self.durable.incidents.next_generation();
         let mut incident = Incident {
-            named: self.regions_of(deciding),
+            affected_regions: self.regions_of(deciding),
             ..Incident::new(
                 identity::incident_id(self.rules.epoch, self.facts.id(), generation),
                 scope,
@@ -158,7 +158,7 @@ impl MonitorState {
                 now,
             )
         };
-        incident.latest.last_passes = self.last_passes(&incident.named);
+        incident.latest.last_passes = self.last_passes(&incident.affected_regions);
         // A regional incident that replaces a narrowed one continues its failure.
         if scope == Scope::Global || not_before != now {
             self.count_change(now);
@@ -177,8 +177,8 @@ impl MonitorState {
         };
         for index in confirmed {
             let region = &self.regions[index].name;
-            if let Err(at) = incident.named.binary_search(region) {
-                incident.named.insert(at, region.clone());
+            if let Err(at) = incident.affected_regions.binary_search(region) {
+                incident.affected_regions.insert(at, region.clone());
                 self.unsaved = true;
             }
         }
@@ -205,7 +205,7 @@ impl MonitorState {
         }
         let confirmed = self.region_indexes(|region| region.confirmed).into_iter();
         let began = confirmed.filter_map(|index| onset_streak(self.down_streaks(&[index], now)));
-        let mut began: Vec<Time> = began.map(|streak| streak.run_started).collect();
+        let mut began: Vec<Time> = began.map(|streak| streak.streak_started_at).collect();
         began.sort_unstable();
         let last = usize::from(self.rules.quorum.required()).saturating_sub(1);
         began.get(last).copied().unwrap_or(now).min(now)
@@ -213,7 +213,7 @@ impl MonitorState {
 
     pub(super) fn first_confirmed_failure(&self, now: Time) -> Option<Time> {
         let confirmed = self.region_indexes(|region| region.confirmed);
-        onset_streak(self.down_streaks(&confirmed, now)).map(|streak| streak.run_started)
+        onset_streak(self.down_streaks(&confirmed, now)).map(|streak| streak.streak_started_at)
     }
 
     fn narrow_if_refuted(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
@@ -272,14 +272,17 @@ impl MonitorState {
             return;
         };
         let is_unrecovered = |region: &RegionState| {
-            let named = incident.named.binary_search(&region.name).is_ok();
-            region.is_down() || (named && !region.recovered)
+            let affected_regions = incident
+                .affected_regions
+                .binary_search(&region.name)
+                .is_ok();
+            region.is_down() || (affected_regions && !region.recovered)
         };
-        let named = self.regions_of(&self.region_indexes(is_unrecovered));
+        let affected_regions = self.regions_of(&self.region_indexes(is_unrecovered));
         // This depends on the recovered regions, which are about to leave the incident.
         let disregarded = self.disregarded_regions(now);
         if let Some(incident) = &mut self.durable.incidents.open {
-            incident.named = named;
+            incident.affected_regions = affected_regions;
         }
         let decided = Decision::Narrowed(&disregarded);
         self.rescope(Scope::Regional, &decided, since, now, effects);
@@ -352,8 +355,13 @@ impl MonitorState {
         let Some(incident) = &self.durable.incidents.open else {
             return false;
         };
-        let named = |region: &&RegionState| incident.named.binary_search(&region.name).is_ok();
-        self.regions.iter().filter(named).all(holds)
+        let affected_regions = |region: &&RegionState| {
+            incident
+                .affected_regions
+                .binary_search(&region.name)
+                .is_ok()
+        };
+        self.regions.iter().filter(affected_regions).all(holds)
     }
 
     /// Ends the open incident, if there is one.
@@ -461,14 +469,18 @@ impl MonitorState {
     /// When the affected regions began to recover, according to those that have reported.
     pub(super) fn recovered_at(&self) -> Option<Time> {
         let incident = self.durable.incidents.open.as_ref()?;
-        let named = |voter: &&super::voter::Voter| {
-            voter.region_index().is_some() && incident.named.binary_search(&voter.region).is_ok()
+        let affected_regions = |voter: &&super::voter::Voter| {
+            voter.region_index().is_some()
+                && incident
+                    .affected_regions
+                    .binary_search(&voter.region)
+                    .is_ok()
         };
-        let voters = self.voters.iter().filter(named);
+        let voters = self.voters.iter().filter(affected_regions);
         let up = voters.filter(|voter| voter.vote == Some(Vote::Up));
         let streaks = up
             .filter_map(|voter| voter.streak.as_ref())
             .filter(|streak| !streak.is_down());
-        onset_streak(streaks).map(|streak| streak.run_started)
+        onset_streak(streaks).map(|streak| streak.streak_started_at)
     }
 }

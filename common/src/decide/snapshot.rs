@@ -97,7 +97,7 @@ impl MonitorState {
             }
             Some(before) if before.is_failing() => false,
             Some(_) | None if current.is_failing() => {
-                current.agent.run_length <= self.rules.failures
+                current.agent.streak_length <= self.rules.failures
             }
             Some(_) | None => self
                 .streak_of(current)
@@ -110,7 +110,8 @@ impl MonitorState {
     }
 
     fn is_restored(&self, sample: &Sample<'_>) -> bool {
-        self.streak_of(sample).is_some_and(|it| it.took.is_none())
+        self.streak_of(sample)
+            .is_some_and(|it| it.duration.is_none())
     }
 
     fn streak_of(&self, sample: &Sample<'_>) -> Option<&Streak> {

@@ -61,7 +61,7 @@ impl MonitorState {
             && !self.awaits_agents(now)
             && failing.clone().any(is_new)
             && failing.clone().all(|it| self.stays_down(it));
-        let since = failing.map(|it| it.run_started.min(now)).max();
+        let since = failing.map(|it| it.streak_started_at.min(now)).max();
         since.filter(|_| is_total)
     }
 

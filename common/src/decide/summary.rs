@@ -25,7 +25,7 @@ impl MonitorState {
         effects: &mut Vec<Effect>,
     ) {
         let usable = self.activity == Activity::Active
-            && entry.meaning == self.check_hash
+            && entry.check_hash == self.check_hash
             && entry.outcome.is_conclusive();
         let Some(voter) = self.voter_of(agent).filter(|_| usable) else {
             return;
@@ -79,7 +79,7 @@ impl MonitorState {
             // A replay has only the end of a streak, which may be too short for a Down vote.
             let completes_streak = streak.is_down()
                 && voter.vote.is_none()
-                && entry.run_length >= self.rules.failures
+                && entry.streak_length >= self.rules.failures
                 && started + AGE_SLACK >= streak.started;
             started <= streak.started + AGE_SLACK && !completes_streak
         })
@@ -90,7 +90,12 @@ impl MonitorState {
     pub(super) fn presumed_vote(&self, voter: usize) -> Vote {
         let region = &self.voters[voter].region;
         let incident = self.durable.incidents.open.as_ref();
-        let named = incident.is_some_and(|i| i.named.binary_search(region).is_ok());
-        if named { Vote::Down } else { Vote::Up }
+        let affected_regions =
+            incident.is_some_and(|i| i.affected_regions.binary_search(region).is_ok());
+        if affected_regions {
+            Vote::Down
+        } else {
+            Vote::Up
+        }
     }
 }

@@ -145,7 +145,7 @@ fn epoch() -> Epoch {
 }
 
 fn on_demand_run(nonce: u64, n: u32) -> Run {
-    Run::Asked { nonce, n }
+    Run::OnDemand { nonce, n }
 }
 
 /// A monitor's state and its simulated environment.
@@ -157,7 +157,7 @@ struct World {
     /// The effects emitted since they were last drained.
     effects: Vec<Effect>,
     /// The duration reported for every check.
-    took: Duration,
+    duration: Duration,
     certificate: Option<Validity>,
     revoked_at: Option<Time>,
     domain_expires_at: Option<Time>,
@@ -224,7 +224,7 @@ impl World {
             monitor,
             now,
             effects: Vec::new(),
-            took: Duration::ZERO,
+            duration: Duration::ZERO,
             certificate: None,
             revoked_at: None,
             domain_expires_at: None,
@@ -241,7 +241,7 @@ impl World {
         self.effects.clear();
     }
 
-    fn on(&mut self, input: Input<'_>) -> Result<(), Refusal> {
+    fn on(&mut self, input: Input<'_>) -> Result<(), Rejection> {
         let before = self.effects.len();
         let open_before = self.state.incident().cloned();
         let result = self.state.on(input, self.now, &mut self.effects);
@@ -293,9 +293,9 @@ impl World {
             monitor: self.monitor.id,
             agent,
             run,
-            meaning: self.state.check_hash,
+            check_hash: self.state.check_hash,
             started,
-            took: self.took,
+            duration: self.duration,
             lateness: secs(0),
             outcome: outcome.clone(),
             phases: Phases::default(),
@@ -365,10 +365,10 @@ impl World {
     ) {
         let entry = SummaryEntry {
             monitor: self.monitor.id,
-            meaning: self.state.check_hash,
+            check_hash: self.state.check_hash,
             outcome: outcome.clone(),
             age: secs(age),
-            run_length: length,
+            streak_length: length,
             run_age: secs(run),
             other_age: other.map(secs),
         };
@@ -424,8 +424,8 @@ impl World {
     }
 
     fn affected(&self) -> Vec<usize> {
-        let named = &self.state.incident().unwrap().named;
+        let affected_regions = &self.state.incident().unwrap().affected_regions;
         let place = |region: &Region| REGIONS.iter().position(|&r| r == region.as_str()).unwrap();
-        named.iter().map(place).collect()
+        affected_regions.iter().map(place).collect()
     }
 }

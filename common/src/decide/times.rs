@@ -16,10 +16,10 @@ pub(super) fn onset_streak<'a>(
         .max();
     let later = streaks
         .clone()
-        .filter(|streak| Some(streak.run_started) > last_opposite);
+        .filter(|streak| Some(streak.streak_started_at) > last_opposite);
     later
-        .min_by_key(|streak| streak.run_started)
+        .min_by_key(|streak| streak.streak_started_at)
         // Ages in summaries are rounded, so a streak's start can coincide with the last opposite
         // result.
-        .or_else(|| streaks.max_by_key(|streak| streak.run_started))
+        .or_else(|| streaks.max_by_key(|streak| streak.streak_started_at))
 }

@@ -85,7 +85,7 @@ impl Verification {
     /// Records the result of a requested check, which need not be conclusive.
     pub(super) fn record(&mut self, result: &CheckResult) {
         if let Some(checks) = &mut self.running
-            && matches!(result.run, Run::Asked { nonce, .. } if nonce == checks.nonce)
+            && matches!(result.run, Run::OnDemand { nonce, .. } if nonce == checks.nonce)
             && !checks.answered.contains(&result.agent)
         {
             checks.answered.push(result.agent);
@@ -263,9 +263,9 @@ impl MonitorState {
             let (mut total, mut suspect, mut failing) = (0_usize, 0, 0);
             for voter in self.voters_in(index) {
                 let streak = voter.streak.as_ref();
-                let has_answered = checks.answered.contains(&voter.agent)
+                let has_responded = checks.answered.contains(&voter.agent)
                     || streak.is_some_and(|streak| streak.started >= started);
-                if has_answered {
+                if has_responded {
                     let is_down = streak.is_some_and(Streak::is_down);
                     total += usize::from(streak.is_some());
                     suspect += usize::from(is_down);

@@ -7,7 +7,7 @@ use vigilmon_model::id::IncidentId;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
 use vigilmon_model::phrase::{AWAITS_VOTES, FAILING_SINCE, FLAPPING, with_notes};
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::time::Time;
 
 use super::mute::ALERTS_AGAIN;
@@ -78,17 +78,17 @@ pub struct View {
 pub struct RegionView {
     pub region: Region,
     /// The voting status, displayed as `down` (failing), `up` (passing) or `none`.
-    pub standing: VoteState,
+    pub vote_state: VoteState,
     /// The age of the latest conclusive result.
     pub age: Option<Duration>,
     /// That result's duration. `None` if the vote was restored from a summary.
-    pub took: Option<Duration>,
+    pub duration: Option<Duration>,
     /// That result's outcome.
     pub outcome: Option<OutcomeKind>,
     /// Why the region is failing, abstaining or degraded.
     pub reason: Option<Reason>,
     /// Why the region has no vote. Empty if it has one.
-    pub because: String,
+    pub no_vote_reason: String,
     /// Whether it does not count toward the quorum: its agents decline the monitor, or another
     /// built-in region votes in its place. The latter has no `reason`.
     pub declines: bool,
@@ -106,7 +106,7 @@ impl View {
 
     /// The number of regions that vote up or down.
     pub(crate) fn voting_regions(&self) -> usize {
-        let vote_states = self.regions.iter().map(|region| region.standing);
+        let vote_states = self.regions.iter().map(|region| region.vote_state);
         vote_states
             .filter(|it| matches!(it, VoteState::Failing | VoteState::Passing))
             .count()
@@ -161,7 +161,7 @@ impl MonitorState {
 
     fn region_view(&self, index: usize, now: Time) -> RegionView {
         let region = &self.regions[index];
-        let (vote_state, because) = self.vote_state(index, now);
+        let (vote_state, no_vote_reason) = self.vote_state(index, now);
         // Show the latest result that agrees with the region's vote.
         let voters = self
             .voters_in(index)
@@ -184,20 +184,22 @@ impl MonitorState {
                 };
                 Some(Reason::new(
                     ReasonCode::RegionQuarantined,
-                    format!("{because}; it reports: {report}"),
+                    format!("{no_vote_reason}; it reports: {report}"),
                 ))
             }
-            None if region.keeps_decline => region.decline.map(|code| Reason::new(code, &because)),
+            None if region.keeps_decline => region
+                .decline
+                .map(|code| Reason::new(code, &no_vote_reason)),
             None => inconclusive().or(latest_reason),
         };
         RegionView {
             region: region.name.clone(),
-            standing: vote_state,
+            vote_state,
             age: newest.map(|(_, streak)| now.since(streak.started)),
-            took: newest.and_then(|(_, streak)| streak.took),
+            duration: newest.and_then(|(_, streak)| streak.duration),
             outcome: newest.map(|(_, streak)| streak.kind),
             reason,
-            because,
+            no_vote_reason,
             declines: !region.is_eligible(),
         }
     }
@@ -218,7 +220,7 @@ impl MonitorState {
                 ),
             };
         }
-        if !quorum.is_heard(reporting) {
+        if !quorum.has_enough_votes(reporting) {
             let has_voted = self.voters.iter().any(|voter| voter.vote.is_some());
             return match (reporting, has_voted) {
                 (0, false) => self
@@ -226,7 +228,7 @@ impl MonitorState {
                     .map_or_else(|| "no votes yet".to_owned(), Reason::to_string),
                 _ => format!(
                     "{reporting} of {} reporting; {required} required",
-                    counted(assigned, "region")
+                    pluralize(assigned, "region")
                 ),
             };
         }

@@ -39,12 +39,12 @@ pub(super) enum Vote {
 pub(super) struct Streak {
     pub(super) started: Time,
     /// `None` if restored from a summary, which has no duration.
-    pub(super) took: Option<Duration>,
+    pub(super) duration: Option<Duration>,
     pub(super) kind: OutcomeKind,
     pub(super) reason: Option<Box<Reason>>,
     pub(super) trace: Option<Arc<CheckTrace>>,
-    pub(super) run_length: u32,
-    pub(super) run_started: Time,
+    pub(super) streak_length: u32,
+    pub(super) streak_started_at: Time,
     /// The start of the last result with the opposite outcome.
     pub(super) last_opposite: Option<Time>,
 }
@@ -252,12 +252,12 @@ impl Voter {
         self.note_hint(result);
         if let Some(streak) = &mut self.streak {
             streak.started = started;
-            streak.took = Some(result.took);
+            streak.duration = Some(result.duration);
             // An equal trace may be shared with other voters.
             if streak.trace != result.trace {
                 streak.trace.clone_from(&result.trace);
             }
-            streak.run_length = streak.run_length.saturating_add(1);
+            streak.streak_length = streak.streak_length.saturating_add(1);
         }
         true
     }
@@ -267,10 +267,10 @@ impl Voter {
         let (started, outcome) = (result.started, &result.outcome);
         let down = outcome.is_down();
         let was_up = self.is_known_up(started, rules);
-        let (run_length, run_started, other) = match &self.streak {
+        let (streak_length, streak_started_at, other) = match &self.streak {
             Some(t) if t.is_down() == down => (
-                t.run_length.saturating_add(1),
-                t.run_started,
+                t.streak_length.saturating_add(1),
+                t.streak_started_at,
                 t.last_opposite,
             ),
             Some(t) => (1, started, Some(t.started)),
@@ -286,19 +286,19 @@ impl Voter {
         let from_observation = || Some(Arc::new(CheckTrace::from(result.observation.as_deref()?)));
         self.streak = Some(Streak {
             started,
-            took: Some(result.took),
+            duration: Some(result.duration),
             kind: outcome.kind(),
             reason: outcome.reason().cloned().map(Box::new),
             trace: result.trace.clone().or_else(from_observation),
-            run_length,
-            run_started,
+            streak_length,
+            streak_started_at,
             last_opposite: other,
         });
         self.inconclusive = None;
         self.note_degraded(outcome.kind() == OutcomeKind::Degraded);
-        if down && run_length >= rules.failures {
+        if down && streak_length >= rules.failures {
             self.turn_down(started, was_up);
-        } else if !down && (self.vote.is_none() || run_length >= rules.successes) {
+        } else if !down && (self.vote.is_none() || streak_length >= rules.successes) {
             self.vote = Some(Vote::Up);
         }
         // Only a result that agrees with the vote makes it live.
@@ -321,19 +321,19 @@ impl Voter {
         self.note_degraded(entry.outcome.kind() == OutcomeKind::Degraded);
         let streak = Streak {
             started,
-            took: None,
+            duration: None,
             kind: entry.outcome.kind(),
             reason: entry.outcome.reason().cloned().map(Box::new),
             trace: None,
-            run_length: entry.run_length,
-            run_started: (now - entry.run_age).min(started),
+            streak_length: entry.streak_length,
+            streak_started_at: (now - entry.run_age).min(started),
             last_opposite: entry.other_age.map(|age| now - age),
         };
         self.renewed = false;
         self.inconclusive = None;
-        if down && entry.run_length >= rules.failures {
-            self.turn_down(streak.run_started, was_up);
-        } else if !down && entry.run_length >= rules.successes {
+        if down && entry.streak_length >= rules.failures {
+            self.turn_down(streak.streak_started_at, was_up);
+        } else if !down && entry.streak_length >= rules.successes {
             self.vote = Some(Vote::Up);
         } else if self.vote.is_none() {
             let is_first_streak = entry.other_age.is_none();
@@ -342,7 +342,7 @@ impl Voter {
                 (true, false) => Some(Vote::Up),
                 (false, _) => Some(presumed),
             };
-            self.down_since = streak.run_started;
+            self.down_since = streak.streak_started_at;
         }
         self.retain_passed_trace();
         self.streak = Some(streak);
@@ -400,29 +400,32 @@ impl Voter {
         }
         if let Some(Streak {
             started,
-            took: _,
+            duration: _,
             kind: _,
             reason: _,
             trace: _,
-            run_length: _,
-            run_started,
+            streak_length: _,
+            streak_started_at,
             last_opposite,
         }) = streak
         {
-            for at in [started, run_started].into_iter().chain(last_opposite) {
+            for at in [started, streak_started_at]
+                .into_iter()
+                .chain(last_opposite)
+            {
                 *at = at.moved(by_millis);
             }
         }
     }
 
     /// Records whether a response exceeded the critical latency threshold.
-    pub(super) fn note_critical(&mut self, outcome: &Outcome, took: Duration, rules: &Rules) {
+    pub(super) fn note_critical(&mut self, outcome: &Outcome, duration: Duration, rules: &Rules) {
         let limit = rules
             .degraded_latency
             .as_ref()
             .and_then(|limits| limits.critical);
         let is_degraded = outcome.kind() == OutcomeKind::Degraded;
-        let is_critical = is_degraded && limit.is_some_and(|limit| took > limit);
+        let is_critical = is_degraded && limit.is_some_and(|limit| duration > limit);
         self.critical = is_critical && self.was_critical;
         self.was_critical = is_critical;
     }

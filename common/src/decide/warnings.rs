@@ -32,17 +32,17 @@ impl MonitorState {
     /// it before committing the warning.
     pub fn warned(&mut self, warning: &Warning, channels: impl IntoIterator<Item = ChannelId>) {
         if let Some(open) = self.open_warning(warning.id) {
-            open.told.extend(channels);
-            open.told.sort_unstable();
-            open.told.dedup();
+            open.notified.extend(channels);
+            open.notified.sort_unstable();
+            open.notified.dedup();
         }
     }
 
     /// Like `warned`, for a notification that a silence had delayed.
     pub fn warned_late(&mut self, id: WarningId, channel: ChannelId) {
         let open = self.open_warning(id);
-        if let Some(open) = open.filter(|open| !open.told.contains(&channel)) {
-            open.told.push(channel);
+        if let Some(open) = open.filter(|open| !open.notified.contains(&channel)) {
+            open.notified.push(channel);
         }
     }
 
@@ -184,7 +184,7 @@ impl MonitorState {
             seq: 0,
             since: now,
             severity,
-            told: Vec::new(),
+            notified: Vec::new(),
         }
     }
 
@@ -216,7 +216,7 @@ impl MonitorState {
             reason,
             certificate: None,
             monitor: self.facts.expand(),
-            told: open.told.clone(),
+            notified: open.notified.clone(),
         }))
     }
 }

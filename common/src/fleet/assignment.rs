@@ -11,7 +11,7 @@ use vigilmon_model::time::Time;
 pub const REPLICAS: usize = 2;
 
 /// How long a disconnected agent keeps its monitors: as long as its votes count.
-pub const KEEPS_SHARE: Duration = Duration::from_secs(60);
+pub const REASSIGN_AFTER: Duration = Duration::from_secs(60);
 
 /// An agent to which monitors might be assigned.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -21,11 +21,11 @@ pub struct Candidate {
     pub lost_since: Option<Time>,
 }
 
-/// A region's agents that are connected, or disconnected for less than [`KEEPS_SHARE`]. Falls back
+/// A region's agents that are connected, or disconnected for less than [`REASSIGN_AFTER`]. Falls back
 /// to the most recently seen, so that the monitors are still assigned when those reconnect.
 #[must_use]
 pub fn eligible(candidates: &[Candidate], now: Time) -> Vec<AgentId> {
-    let present = |c: &&Candidate| c.lost_since.is_none_or(|at| now.since(at) < KEEPS_SHARE);
+    let present = |c: &&Candidate| c.lost_since.is_none_or(|at| now.since(at) < REASSIGN_AFTER);
     let mut chosen: Vec<AgentId> = candidates.iter().filter(present).map(|c| c.agent).collect();
     if chosen.is_empty() {
         let mut lost: Vec<_> = candidates.iter().collect();

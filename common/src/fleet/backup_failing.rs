@@ -5,7 +5,7 @@ use std::time::Duration;
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
-use super::stages::Stage;
+use super::stages::ThresholdStatus;
 use crate::storage::disk::Level;
 
 /// A backup of this age is recent, so a single failed day notifies nobody.
@@ -14,7 +14,7 @@ const RECENT: Duration = Duration::from_hours(48);
 /// The stage after a failed backup. `dates` are those of the existing backups. One from the far future
 /// does not count, because it would hide every failure.
 #[must_use]
-pub fn after_failure(cause: &str, remedy: &str, dates: &[Time], now: Time) -> Stage {
+pub fn after_failure(cause: &str, remedy: &str, dates: &[Time], now: Time) -> ThresholdStatus {
     let is_recent = |&at: &Time| now.since(at).max(at.since(now)) <= RECENT;
     stage(match dates.iter().any(is_recent) {
         true => Level::Marginal,
@@ -27,14 +27,14 @@ pub fn after_failure(cause: &str, remedy: &str, dates: &[Time], now: Time) -> St
 
 /// The stage after a successful backup, or if no backup is due.
 #[must_use]
-pub fn resolved() -> Stage {
+pub fn resolved() -> ThresholdStatus {
     stage(Level::Sufficient)
 }
 
-fn stage(level: Level) -> Stage {
-    Stage {
+fn stage(level: Level) -> ThresholdStatus {
+    ThresholdStatus {
         code: ReasonCode::BackupFailing,
-        about: "backups".to_owned(),
+        resource: "backups".to_owned(),
         level,
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use vigilmon_model::monitor::draft::REGIONS_MAX;
 use vigilmon_model::monitor::{Kind, MonitorSpec};
 use vigilmon_model::name::{Name, Region};
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::quorum::{InvalidQuorum, Quorum};
 use vigilmon_model::text::abbreviated;
@@ -65,7 +65,7 @@ impl RegionChange {
                 name,
                 format!(
                     "its quorum of {required} would exceed its {}",
-                    counted(assigned, "remaining region")
+                    pluralize(assigned, "remaining region")
                 ),
                 "lower its quorum or add another region first",
             ),
@@ -97,7 +97,7 @@ pub fn quorum_warning(spec: &MonitorSpec, with_agents: &BTreeSet<Region>) -> Opt
             "the quorum ({} of {}) cannot be reached because there is no agent in {}; start the \
              missing agents, or change the regions or the quorum",
             quorum.required(),
-            counted(quorum.assigned(), "region"),
+            pluralize(quorum.assigned(), "region"),
             abbreviated(missing),
         )
     })
@@ -133,6 +133,6 @@ pub fn vacancy_warning(
     Some(format!(
         "{region} has no agent but is assigned to {}{consequence}; start an agent there, or run \
          `vigilmon region unassign {region}`",
-        counted(users, "monitor")
+        pluralize(users, "monitor")
     ))
 }

@@ -7,7 +7,7 @@ use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
 use super::presence::WARM_UP;
-use super::stages::Stage;
+use super::stages::ThresholdStatus;
 use crate::storage::disk::Level;
 
 /// How long an unclean start counts.
@@ -45,12 +45,12 @@ impl UncleanStarts {
 
 /// The `crash_loop` incident, which is open during a loop.
 #[must_use]
-pub fn stage(is_loop: bool) -> Stage {
+pub fn stage(is_loop: bool) -> ThresholdStatus {
     let summary = "the coordinator keeps restarting after unclean shutdowns, so alerts can be late or \
                    missing; check its system logs";
-    Stage {
+    ThresholdStatus {
         code: ReasonCode::CrashLoop,
-        about: "coordinator".to_owned(),
+        resource: "coordinator".to_owned(),
         level: match is_loop {
             true => Level::Low(summary.to_owned()),
             false => Level::Sufficient,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vigilmon_model::id::ProjectId;
 use vigilmon_model::outcome::ReasonCode;
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::time::Time;
 
 use super::system::Cause;
@@ -45,10 +45,10 @@ pub fn cause(missed: &[(Time, String)], opened_at: Time, project: ProjectId) -> 
         1 => ("is", "it"),
         _ => ("are", "they"),
     };
-    let heartbeats = counted(recent.len(), "heartbeat");
+    let heartbeats = pluralize(recent.len(), "heartbeat");
     Some(Cause {
         code: ReasonCode::NeverPinged,
-        about: ABOUT.to_owned(),
+        resource: ABOUT.to_owned(),
         summary: format!(
             "{heartbeats} {are} still waiting for a ping, so {they} cannot alert; check the job and its ping URL"
         ),

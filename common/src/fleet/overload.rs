@@ -26,7 +26,7 @@ pub fn cause(mut agents: Vec<String>, project: ProjectId, now: Time) -> Option<C
     let remedy = REMEDY.replace('`', "");
     Some(Cause {
         code: ReasonCode::AgentOverload,
-        about: ABOUT.to_owned(),
+        resource: ABOUT.to_owned(),
         summary: format!("{noun} {names} {verb} overloaded, so alerts can be late; {remedy}"),
         affected: agents,
         since: now,

@@ -24,7 +24,7 @@ pub const RECONNECT_GRACE: Duration = Duration::from_secs(10);
 /// How long a disconnected agent stays listed if its region has a connected one.
 pub const REMOVE_AFTER: Duration = Duration::from_secs(24 * 3600);
 /// Agents that disconnect within one keepalive interval are assumed to do so for the same reason.
-const SAME_OUTAGE: Duration = vigilmon_model::session::coordinator::PULSE;
+const SAME_OUTAGE: Duration = vigilmon_model::session::coordinator::KEEPALIVE_INTERVAL;
 
 /// An agent of a region that has not been revoked.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

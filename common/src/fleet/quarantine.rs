@@ -14,7 +14,7 @@ use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::time::Time;
 
-use crate::incident::{Incident, Subject, SystemFacts};
+use crate::incident::{Incident, Subject, SystemDetails};
 
 const CONNECTIVITY_KNOWN_AFTER: Duration = Duration::from_secs(60);
 
@@ -56,18 +56,18 @@ impl Default for Thresholds {
 
 /// The current observations of a region that has monitors.
 #[derive(Clone, Debug, Default)]
-pub struct Seen<'a> {
+pub struct RegionObservations<'a> {
     /// The number of monitors, excluding paused ones.
     pub monitors: usize,
     /// The monitors that fail here while other regions report them as up.
     pub failures: Vec<Failing<'a>>,
     /// The best connectivity among the agents, or `None` without agents.
-    pub sight: Option<Sight>,
+    pub connectivity: Option<Connectivity>,
 }
 
 /// An agent's connectivity to its reference targets.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Sight {
+pub enum Connectivity {
     /// The agent cannot reach them.
     Blind,
     /// The agent connected recently, so its checks may not have timed out yet.
@@ -76,7 +76,7 @@ pub enum Sight {
     Sees,
 }
 
-impl Sight {
+impl Connectivity {
     /// Classifies an agent by its reported faults and how long it has been connected.
     #[must_use]
     pub fn of(faults: &[Reason], connected: Duration) -> Self {
@@ -179,7 +179,7 @@ impl Quarantine {
 
     /// Whether a region has been reported as blind or quarantined.
     #[must_use]
-    pub fn is_told(&self, region: &Region) -> bool {
+    pub fn has_reported(&self, region: &Region) -> bool {
         let trust = self.regions.get(region).map(|state| &state.trust);
         matches!(trust, Some(Trust::Blind | Trust::Quarantined { .. }))
     }
@@ -197,7 +197,7 @@ impl Quarantine {
     /// Evaluates the observations, which must cover every region that has monitors.
     pub fn on(
         &mut self,
-        observed: BTreeMap<&Region, Seen<'_>>,
+        observed: BTreeMap<&Region, RegionObservations<'_>>,
         now: Duration,
     ) -> Vec<(Region, Effect)> {
         let gone = self
@@ -222,17 +222,17 @@ impl Quarantine {
 impl RegionState {
     fn on(
         &mut self,
-        mut observed: Seen<'_>,
+        mut observed: RegionObservations<'_>,
         is_within_limit: bool,
         limits: &Thresholds,
         now: Duration,
     ) -> Option<Effect> {
         // A region without agents has no failures, but that does not make it healthy.
-        let is_healthy = observed.sight.is_some()
+        let is_healthy = observed.connectivity.is_some()
             && observed.failures.len() * 100 < observed.monitors * limits.end_percent;
         self.healthy_since = is_healthy.then(|| self.healthy_since.unwrap_or(now));
-        self.blind_since =
-            (observed.sight == Some(Sight::Blind)).then(|| self.blind_since.unwrap_or(now));
+        self.blind_since = (observed.connectivity == Some(Connectivity::Blind))
+            .then(|| self.blind_since.unwrap_or(now));
         let is_over = self
             .healthy_since
             .is_some_and(|since| now >= since + limits.end_after);
@@ -264,7 +264,7 @@ impl RegionState {
                 (Trust::Blind, Some(Effect::Blind(lasted)))
             }
             (Trust::Quarantined { .. }, _) => (Trust::Trusted, Some(Effect::Over)),
-            (Trust::Blind, _) if observed.sight == Some(Sight::Sees) => {
+            (Trust::Blind, _) if observed.connectivity == Some(Connectivity::Sees) => {
                 (Trust::Trusted, Some(Effect::Over))
             }
             (Trust::Trusted | Trust::Blind | Trust::Dismissed, _) => return None,
@@ -275,7 +275,7 @@ impl RegionState {
 }
 
 /// Whether enough failures, on enough hosts, began within one window.
-fn fail_together(observed: &mut Seen<'_>, limits: &Thresholds) -> bool {
+fn fail_together(observed: &mut RegionObservations<'_>, limits: &Thresholds) -> bool {
     let needed = (observed.monitors * limits.begin_percent / 100 + 1).max(limits.monitors_min);
     observed.failures.sort_unstable_by_key(|it| it.since);
     // The index of each host's last failure in the window.
@@ -305,15 +305,15 @@ pub fn quarantined_region(incident: &Incident) -> Option<Region> {
     (!is_about_blindness(incident)).then_some(region)
 }
 
-/// Only the incident of a quarantined region lists the region in `named`.
+/// Only the incident of a quarantined region lists the region in `affected_regions`.
 pub(super) fn is_about_blindness(incident: &Incident) -> bool {
-    incident.named.is_empty()
+    incident.affected_regions.is_empty()
 }
 
-fn region_of(incident: &Incident) -> Option<(Region, &SystemFacts)> {
+fn region_of(incident: &Incident) -> Option<(Region, &SystemDetails)> {
     match &incident.subject {
         Subject::System(facts) if incident.reason.code == ReasonCode::RegionQuarantined => {
-            Some((Region::parse(&facts.about).ok()?, facts))
+            Some((Region::parse(&facts.resource).ok()?, facts))
         }
         Subject::System(_) | Subject::Monitor(_) => None,
     }
@@ -325,17 +325,22 @@ mod tests {
 
     /// An observation in which `count` of `monitors` monitors fail on `hosts` hosts, `apart`
     /// seconds apart.
-    fn failing(count: i64, monitors: usize, hosts: usize, apart: i64) -> Seen<'static> {
+    fn failing(
+        count: i64,
+        monitors: usize,
+        hosts: usize,
+        apart: i64,
+    ) -> RegionObservations<'static> {
         let hosts = ["a", "b", "c"][..hosts].iter().cycle();
         let failures = (0..count).zip(hosts).map(|(n, host)| Failing {
             name: host,
             host,
             since: Time::from_secs(n * apart),
         });
-        Seen {
+        RegionObservations {
             monitors,
             failures: failures.collect(),
-            sight: Some(Sight::Sees),
+            connectivity: Some(Connectivity::Sees),
         }
     }
 

@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use vigilmon_model::id::ProjectId;
 use vigilmon_model::outcome::ReasonCode;
-use vigilmon_model::plural::counted;
-use vigilmon_model::session::agent::PULSES_MISSED;
+use vigilmon_model::plural::pluralize;
+use vigilmon_model::session::agent::KEEPALIVES_MISSED;
 use vigilmon_model::session::clock::TOLERATED;
-use vigilmon_model::session::coordinator::PULSE;
+use vigilmon_model::session::coordinator::KEEPALIVE_INTERVAL;
 use vigilmon_model::session::messages::Keepalive;
 use vigilmon_model::time::Time;
 
@@ -29,7 +29,7 @@ const CORRECTED: Duration = Duration::from_secs(4);
 const CONFIRM_AFTER: Duration = Duration::from_secs(12);
 /// The longest delay assumed for older agents, which report no upper limit. A longer stall ends the
 /// session.
-const DELAY_MAX: Duration = PULSE.saturating_mul(PULSES_MISSED);
+const DELAY_MAX: Duration = KEEPALIVE_INTERVAL.saturating_mul(KEEPALIVES_MISSED);
 
 /// What one keepalive shows about an agent's clock.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -139,11 +139,11 @@ pub fn cause(mut skewed: Vec<(String, Skew)>) -> Option<Cause> {
     };
     let others = match skewed.len() - 1 {
         0 => String::new(),
-        count => format!(" ({} also affected)", counted(count, "other agent")),
+        count => format!(" ({} also affected)", pluralize(count, "other agent")),
     };
     Some(Cause {
         code: ReasonCode::ClockOff,
-        about: ABOUT.to_owned(),
+        resource: ABOUT.to_owned(),
         summary: format!(
             "the clock of agent {name} is {amount} {direction} the coordinator's{others}; \
              synchronize the clocks with NTP"
@@ -244,7 +244,7 @@ mod tests {
         let (mut tracker, mut monotonic) = (SkewTracker::default(), Duration::ZERO);
         let mut feed = |reading, count| {
             for _ in 0..count {
-                monotonic += PULSE;
+                monotonic += KEEPALIVE_INTERVAL;
                 tracker.on(reading, NOW, monotonic);
             }
             tracker.skew().is_some()

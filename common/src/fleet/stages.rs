@@ -16,15 +16,15 @@ const CERTIFICATE_WARNING: Duration = Duration::from_hours(14 * 24);
 
 /// The evaluation of one threshold.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Stage {
+pub struct ThresholdStatus {
     pub code: ReasonCode,
     /// The subject of its incident.
-    pub about: String,
+    pub resource: String,
     /// Whether the incident should be open.
     pub level: Level,
 }
 
-impl Stage {
+impl ThresholdStatus {
     /// Records in `reported` whether the stage is reached, and returns whether that is a change.
     pub fn update(&self, reported: &mut Option<bool>) -> bool {
         let is_reached = match self.level {
@@ -38,21 +38,21 @@ impl Stage {
 
 /// The early and the urgent stage of the free disk space.
 #[must_use]
-pub fn of_disk(min: MinFree, bytes: Capacity, inodes: Capacity) -> [Stage; 2] {
+pub fn of_disk(min: MinFree, bytes: Capacity, inodes: Capacity) -> [ThresholdStatus; 2] {
     [
         (disk::ABOUT, min.evaluate(bytes, inodes)),
         ("disk-full", min.evaluate_urgent(bytes, inodes)),
     ]
-    .map(|(about, level)| Stage {
+    .map(|(resource, level)| ThresholdStatus {
         code: ReasonCode::StoreFailing,
-        about: about.to_owned(),
+        resource: resource.to_owned(),
         level,
     })
 }
 
 /// The early and the urgent stage of the certificate chain that a listener serves, if any.
 #[must_use]
-pub fn of_certificate(listener: &str, period: Option<Validity>, now: Time) -> [Stage; 2] {
+pub fn of_certificate(listener: &str, period: Option<Validity>, now: Time) -> [ThresholdStatus; 2] {
     let warning = period
         .map_or(Duration::ZERO, Validity::longest_warning)
         .min(CERTIFICATE_WARNING);
@@ -60,9 +60,9 @@ pub fn of_certificate(listener: &str, period: Option<Validity>, now: Time) -> [S
         (ReasonCode::CertificateExpiring, warning, "expires"),
         (ReasonCode::TlsExpired, Duration::ZERO, "expired"),
     ]
-    .map(|(code, margin, verb)| Stage {
+    .map(|(code, margin, verb)| ThresholdStatus {
         code,
-        about: format!("{listener} certificate"),
+        resource: format!("{listener} certificate"),
         level: match period.map(|it| it.not_after) {
             Some(at) if at <= now + margin => Level::Low(format!(
                 "the coordinator's {listener} certificate chain {verb} on {}; renew it, and reload \
@@ -81,7 +81,7 @@ pub struct Reported([Option<bool>; 2]);
 
 impl Reported {
     /// Returns the stages whose incident must be opened or resolved.
-    pub fn update(&mut self, [mut early, urgent]: [Stage; 2]) -> Vec<Stage> {
+    pub fn update(&mut self, [mut early, urgent]: [ThresholdStatus; 2]) -> Vec<ThresholdStatus> {
         // One alert is enough if both thresholds are crossed together.
         if matches!(urgent.level, Level::Low(_)) {
             early.level = Level::Marginal;
@@ -97,8 +97,12 @@ impl Reported {
 mod tests {
     use super::*;
 
-    fn changes(reported: &mut Reported, stages: [Stage; 2], name: fn(&Stage) -> &str) -> String {
-        let describe = |it: &Stage| match it.level {
+    fn changes(
+        reported: &mut Reported,
+        stages: [ThresholdStatus; 2],
+        name: fn(&ThresholdStatus) -> &str,
+    ) -> String {
+        let describe = |it: &ThresholdStatus| match it.level {
             Level::Low(_) => format!("+{}", name(it)),
             Level::Marginal | Level::Sufficient => format!("-{}", name(it)),
         };
@@ -126,7 +130,7 @@ mod tests {
                 Capacity { free, total },
                 inodes,
             );
-            assert_eq!(changes(&mut reported, stages, |it| &it.about), expected);
+            assert_eq!(changes(&mut reported, stages, |it| &it.resource), expected);
         }
         assert_eq!(MinFree::default_for(total / 10), MinFree::Percent(10));
     }

@@ -10,7 +10,7 @@ use vigilmon_model::time::Time;
 
 use super::quarantine::is_about_blindness;
 use crate::incident::{
-    AFFECTED_MAX, Incident, IncidentLog, Resolution, Scope, Subject, SystemFacts,
+    AFFECTED_MAX, Incident, IncidentLog, Resolution, Scope, Subject, SystemDetails,
 };
 
 /// The cause of a system incident.
@@ -18,7 +18,7 @@ use crate::incident::{
 pub struct Cause {
     pub code: ReasonCode,
     /// The subject, such as the name of a region or channel.
-    pub about: String,
+    pub resource: String,
     /// A one-line description.
     pub summary: String,
     /// The names of the affected objects, worst first. The incident keeps [`AFFECTED_MAX`] of them.
@@ -31,22 +31,22 @@ impl Cause {
     /// The unique key of this cause, such as `region_lost:us-east`.
     #[must_use]
     pub fn key(&self) -> String {
-        project_key(self.project, self.code, &self.about)
+        project_key(self.project, self.code, &self.resource)
     }
 }
 
 /// The unique key of a cause, such as `region_lost:us-east`.
 #[must_use]
-pub fn cause_key(code: ReasonCode, about: &str) -> String {
-    format!("{code}:{about}")
+pub fn cause_key(code: ReasonCode, resource: &str) -> String {
+    format!("{code}:{resource}")
 }
 
 /// The key of a cause in one project. For `default`, this is [`cause_key`].
 #[must_use]
-pub fn project_key(project: ProjectId, code: ReasonCode, about: &str) -> String {
+pub fn project_key(project: ProjectId, code: ReasonCode, resource: &str) -> String {
     match project.is_default() {
-        true => cause_key(code, about),
-        false => format!("{project}/{}", cause_key(code, about)),
+        true => cause_key(code, resource),
+        false => format!("{project}/{}", cause_key(code, resource)),
     }
 }
 
@@ -56,7 +56,7 @@ pub fn key_of(incident: &Incident) -> Option<String> {
         Subject::System(facts) => Some(project_key(
             facts.project,
             incident.reason.code,
-            &facts.about,
+            &facts.resource,
         )),
         Subject::Monitor(_) => None,
     }
@@ -79,8 +79,8 @@ pub fn open(incidents: &mut IncidentLog, cause: Cause, epoch: Epoch, now: Time) 
     };
     let mut affected = cause.affected;
     affected.truncate(AFFECTED_MAX);
-    let subject = Subject::System(SystemFacts {
-        about: cause.about,
+    let subject = Subject::System(SystemDetails {
+        resource: cause.resource,
         summary: cause.summary,
         affected,
         project: cause.project,
@@ -115,7 +115,7 @@ pub fn unavailable_region(incident: &Incident) -> Option<Region> {
     };
     let code = incident.reason.code;
     let is_blind = code == ReasonCode::RegionQuarantined && is_about_blindness(incident);
-    Region::parse(&facts.about)
+    Region::parse(&facts.resource)
         .ok()
         .filter(|_| is_blind || code == ReasonCode::RegionLost)
 }
@@ -141,7 +141,7 @@ mod tests {
     fn lost(now: Time) -> IncidentLog {
         let cause = Cause {
             code: ReasonCode::RegionLost,
-            about: "us-east".to_owned(),
+            resource: "us-east".to_owned(),
             summary: "us-east has no agent".to_owned(),
             affected: (0..80).map(|n| format!("m{n}")).collect(),
             since: now,
@@ -178,7 +178,7 @@ mod tests {
         let mut incident = lost(Time::from_secs(10)).open.unwrap();
         let cause = |affected: &[&str]| Cause {
             code: ReasonCode::RegionLost,
-            about: "us-east".to_owned(),
+            resource: "us-east".to_owned(),
             summary: format!("{} suffer", affected.len()),
             affected: affected.iter().map(|&name| name.to_owned()).collect(),
             since: Time::from_secs(10),

@@ -41,7 +41,7 @@ impl Bodies {
     }
 
     /// Registers a heartbeat's stored bodies at startup.
-    pub fn load(&mut self, heartbeat: MonitorId, bodies: &[super::KeptBody]) {
+    pub fn load(&mut self, heartbeat: MonitorId, bodies: &[super::StoredBody]) {
         for body in bodies {
             self.insert(body.seq, heartbeat, body.size);
         }

@@ -6,12 +6,14 @@ use std::time::Duration;
 use vigilmon_model::annotations::AnnotationsDraft;
 use vigilmon_model::dependency::check_parents;
 use vigilmon_model::duration;
-use vigilmon_model::monitor::draft::{Known, common};
+use vigilmon_model::monitor::draft::{ValidationContext, common};
 use vigilmon_model::phrase::NEEDS_SCHEDULE;
 use vigilmon_model::problem::Problems;
 
 use super::schedule::TIME_ZONE_DEFAULT;
-use super::{Cron, EVERY_MIN, HeartbeatSpec, InvalidSchedule, SPAN_MAX, Schedule, Spelling};
+use super::{
+    Cron, EVERY_MIN, HeartbeatSpec, InvalidSchedule, SPAN_MAX, Schedule, SuggestedSchedule,
+};
 
 /// An unvalidated heartbeat. Absent fields get their defaults.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -45,7 +47,7 @@ impl HeartbeatDraft {
     ///
     /// # Errors
     /// A value is malformed or out of range, or refers to a missing object.
-    pub fn check(&self, known: &Known<'_>) -> Result<HeartbeatSpec, Problems> {
+    pub fn check(&self, known: &ValidationContext<'_>) -> Result<HeartbeatSpec, Problems> {
         self.check_over(None, known)
     }
 
@@ -56,7 +58,7 @@ impl HeartbeatDraft {
     pub fn check_over(
         &self,
         stored: Option<&HeartbeatSpec>,
-        known: &Known<'_>,
+        known: &ValidationContext<'_>,
     ) -> Result<HeartbeatSpec, Problems> {
         let mut problems = Problems::none();
         let name = common::name(self.name.as_ref(), "a heartbeat", &mut problems);
@@ -158,7 +160,7 @@ impl HeartbeatDraft {
                 InvalidSchedule::Expression {
                     spelling: Some(ref spelling),
                     ..
-                } => ("cron", format!("{}{spelling}", Spelling::REMEDY)),
+                } => ("cron", format!("{}{spelling}", SuggestedSchedule::REMEDY)),
                 InvalidSchedule::Expression { .. } => (
                     "cron",
                     "use five fields (minute hour day-of-month month day-of-week) or a shortcut \

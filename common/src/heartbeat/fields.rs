@@ -40,11 +40,11 @@ mod tests {
     use super::*;
     use crate::heartbeat::HeartbeatDraft;
     use vigilmon_model::difference::difference;
-    use vigilmon_model::monitor::Known;
+    use vigilmon_model::monitor::ValidationContext;
 
     fn diff_lines(before: &HeartbeatDraft, after: &HeartbeatDraft) -> Vec<String> {
         let of = |draft: &HeartbeatDraft| {
-            let spec = draft.check(&Known::default()).unwrap();
+            let spec = draft.check(&ValidationContext::default()).unwrap();
             fields(&spec, &|id| id.to_string())
         };
         let changes = difference(&of(before), &of(after));

@@ -63,7 +63,7 @@ pub enum Effect {
         to: HeartbeatStatus,
     },
     /// [`super::HeartbeatState::unobserved`] was set or cleared, which may affect the
-    /// `own_downtime` system incident.
+    /// `coordinator_downtime` system incident.
     Unobserved,
     /// Commit [`super::HeartbeatState::durable`], which has a change that replaying pings would not
     /// restore.
@@ -90,7 +90,7 @@ pub struct Durable {
     /// schedule change. `None` if no deadline is armed yet.
     pub anchor: Option<Time>,
     /// How far short coordinator downtimes have postponed the current deadline.
-    pub moved: Duration,
+    pub deadline_extension: Duration,
     /// The latest coordinator downtime within the window of the expected ping. Only a long one
     /// excuses a miss.
     pub downtime: Option<Downtime>,
@@ -104,22 +104,22 @@ pub struct Durable {
     /// The number of abandoned runs.
     pub never_finished: u64,
     /// The record numbers of the retained start pings of abandoned runs.
-    pub given_up: Vec<u64>,
+    pub abandoned_starts: Vec<u64>,
     /// Set by a manual resolution while pings are missing. The status stays down, and a miss alerts no sooner
     /// than an hour after the resolution.
     pub muted: bool,
     /// The time of the latest success or failure ping. Older ones that arrive later do not affect
     /// incidents.
-    pub last_verdict: Option<Time>,
+    pub last_finished_at: Option<Time>,
     /// The heartbeat version that this state is based on, or 0 if none is recorded.
     pub version: u64,
     /// The stored bodies, oldest first. At most [`super::BODIES_KEPT`].
-    pub bodies: Vec<KeptBody>,
+    pub bodies: Vec<StoredBody>,
 }
 
 /// A reference to a stored ping body.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct KeptBody {
+pub struct StoredBody {
     /// The ping's store-wide sequence number.
     pub seq: u64,
     /// The ping's record number within the heartbeat.
@@ -152,19 +152,19 @@ pub struct OpenRun {
     pub n: u64,
     pub started: Time,
     /// Extra time allowed, because the run may have ended during coordinator downtime.
-    pub spared: Duration,
+    pub extra_grace: Duration,
     /// Whether the run overlaps a long coordinator downtime, so that even a retried end ping may be
     /// lost.
     pub end_may_be_lost: bool,
     /// Whether the run has exceeded the maximum run time.
     pub overrun: bool,
     /// Whether a closed incident already covered this run, so that its overrun opens no new one.
-    pub told: bool,
+    pub is_reported: bool,
 }
 
 /// The heartbeat details that accompany an incident transition.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct HeartbeatFacts {
+pub struct HeartbeatDetails {
     /// The state after the transition.
     pub state: HeartbeatStatus,
     /// When pings are expected.
@@ -209,7 +209,7 @@ pub struct View {
     /// The number of abandoned runs.
     pub never_finished: u64,
     /// The record numbers of the retained start pings of abandoned runs.
-    pub given_up: Vec<u64>,
+    pub abandoned_starts: Vec<u64>,
     /// A missed ping that coordinator downtime may explain.
     pub unobserved: Option<Unobserved>,
     pub pings: u64,

@@ -122,7 +122,7 @@ pub fn failure_message(text: &str) -> Option<Box<str>> {
 pub(super) fn without_hidden(text: &str) -> String {
     let is_joiner = |c: char| matches!(c, '\u{200c}' | '\u{200d}');
     let is_hidden = |c: char| {
-        let is_invisible = Lookalike::of(c).is_some_and(|it| it.meant.is_none());
+        let is_invisible = Lookalike::of(c).is_some_and(|it| it.replacement.is_none());
         !c.is_whitespace() && !is_joiner(c) && (c.is_control() || is_invisible)
     };
     text.replace(is_hidden, "")

@@ -26,7 +26,7 @@ use std::fmt;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 use url::form_urlencoded;
-use vigilmon_model::text::is_pasted;
+use vigilmon_model::text::is_paste_artifact;
 use vigilmon_model::{form_data, scalar};
 
 use super::{BODY_KEPT_MAX, Signal, is_rid};
@@ -135,12 +135,12 @@ pub struct Report {
     /// if it has one and no signal.
     pub unrecognized: Option<String>,
     /// Warnings about invalid input.
-    pub unclear: Vec<Unclear>,
+    pub unclear: Vec<IgnoredInput>,
 }
 
 /// A warning about an invalid parameter or body.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Unclear(Cause);
+pub struct IgnoredInput(Cause);
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Cause {
@@ -163,7 +163,7 @@ enum Cause {
     Json,
 }
 
-impl Unclear {
+impl IgnoredInput {
     /// Whether the warning is about an invalid run ID.
     #[must_use]
     pub fn is_of_run(&self) -> bool {
@@ -177,7 +177,7 @@ impl Unclear {
     }
 }
 
-impl fmt::Display for Unclear {
+impl fmt::Display for IgnoredInput {
     /// The warning with the valid values, which follows `OK; ` in the response.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (problem, kind) = match self.0 {
@@ -219,7 +219,7 @@ impl Report {
     #[must_use]
     pub fn of_kuma_query(query: &str) -> Self {
         let is_down = form_urlencoded::parse(query.as_bytes()).any(|(name, value)| {
-            name == "status" && !matches!(value.trim_matches(is_pasted), "" | "up")
+            name == "status" && !matches!(value.trim_matches(is_paste_artifact), "" | "up")
         });
         Self {
             signal: Some(if is_down {
@@ -251,7 +251,7 @@ impl Report {
                 } else if is_broken_json(text)
                     && (has_status_key(text, ':') || is_declared_json && has_status_key(text, '='))
                 {
-                    report.add_warning(Unclear(Cause::Json));
+                    report.add_warning(IgnoredInput(Cause::Json));
                 }
             }
         } else if content_type.starts_with("application/x-www-form-urlencoded") && is_form(text) {
@@ -310,7 +310,7 @@ impl Report {
     }
 
     fn read_parameter(&mut self, name: &str, value: &str, in_body: bool) {
-        let (name, value) = (name.trim(), value.trim_matches(is_pasted));
+        let (name, value) = (name.trim(), value.trim_matches(is_paste_artifact));
         let known = PARAMETERS.iter().find(|(known, _, counts_in_body)| {
             known.eq_ignore_ascii_case(name) && (*counts_in_body || !in_body)
         });
@@ -319,23 +319,27 @@ impl Report {
         };
         if value.is_empty() {
             if kind.is_signal() && name != SNITCH_EXIT_CODE {
-                self.add_warning(Unclear(Cause::Empty { name, kind }));
+                self.add_warning(IgnoredInput(Cause::Empty { name, kind }));
             }
             return;
         }
         let signal = match kind {
             ParameterKind::State => parse_status(value),
             ParameterKind::ExitCode => exit_code(value),
-            ParameterKind::Success => scalar::truth(value).ok().map(|succeeded| match succeeded {
-                true => Signal::Success,
-                false => Signal::Fail,
-            }),
+            ParameterKind::Success => {
+                scalar::parse_bool(value)
+                    .ok()
+                    .map(|succeeded| match succeeded {
+                        true => Signal::Success,
+                        false => Signal::Fail,
+                    })
+            }
             ParameterKind::Run => {
                 if is_rid(value) {
                     self.rid = Some(value.into());
                     self.unclear.retain(|warning| !warning.is_of_run());
                 } else if self.rid.is_none() {
-                    self.add_warning(Unclear(Cause::Value { name, kind }));
+                    self.add_warning(IgnoredInput(Cause::Value { name, kind }));
                 }
                 return;
             }
@@ -349,17 +353,17 @@ impl Report {
         match signal {
             Some(signal) => self.signal = Some(prevailing_signal(self.signal, signal)),
             None if in_body || name == SNITCH_EXIT_CODE || is_harmless(value) => {
-                self.add_warning(Unclear(Cause::Value { name, kind }));
+                self.add_warning(IgnoredInput(Cause::Value { name, kind }));
             }
             None => {
                 self.unrecognized
                     .get_or_insert_with(|| format!("unrecognized {name}={value}"));
-                self.add_warning(Unclear(Cause::Failure { name, kind }));
+                self.add_warning(IgnoredInput(Cause::Failure { name, kind }));
             }
         }
     }
 
-    fn add_warning(&mut self, warning: Unclear) {
+    fn add_warning(&mut self, warning: IgnoredInput) {
         if !self.unclear.contains(&warning) {
             self.unclear.push(warning);
         }
@@ -408,7 +412,8 @@ fn is_broken_json(text: &str) -> bool {
 /// Whether malformed JSON appears to contain a status parameter, such as `'status':`.
 fn has_status_key(text: &str, separator: char) -> bool {
     let mut keys = text.match_indices(separator).filter_map(|(at, _)| {
-        let before = text[..at].trim_end_matches(|c: char| c.is_whitespace() || is_pasted(c));
+        let before =
+            text[..at].trim_end_matches(|c: char| c.is_whitespace() || is_paste_artifact(c));
         before
             .rsplit(|c: char| !c.is_ascii_alphanumeric() && c != '_')
             .next()

@@ -33,7 +33,7 @@ mod diagnosis;
 mod fields;
 mod parser;
 
-pub use diagnosis::Spelling;
+pub use diagnosis::SuggestedSchedule;
 use fields::Fields;
 
 /// The default time zone of a cron expression.
@@ -90,7 +90,7 @@ pub enum InvalidSchedule {
         given: String,
         cause: String,
         /// A suggested replacement, if one is known.
-        spelling: Option<Box<Spelling>>,
+        spelling: Option<Box<SuggestedSchedule>>,
     },
     #[error("`{0}` is not a valid IANA time zone")]
     TimeZone(String),

@@ -12,12 +12,12 @@ use std::time::Duration;
 use vigilmon_model::id::Epoch;
 use vigilmon_model::time::Time;
 
-use super::interface::{Durable, Effect, Input, KeptBody, StatusSummary, Unobserved};
+use super::interface::{Durable, Effect, Input, StatusSummary, StoredBody, Unobserved};
 use super::{
     BODIES_KEPT, Disruptions, EarlyEnds, Heartbeat, HeartbeatStatus, PINGS_KEPT, Ping, Schedule,
 };
 use crate::decide::Constants;
-use crate::incident::{Incident, Refusal};
+use crate::incident::{Incident, Rejection};
 
 mod current;
 mod downtime;
@@ -50,7 +50,7 @@ pub struct HeartbeatState {
     is_in_maintenance: bool,
     status: HeartbeatStatus,
     /// The ping that is expected next, or is overdue.
-    awaited: ExpectedPing,
+    expected_ping: ExpectedPing,
     wake: Time,
     /// The time of the latest ping other than `log`, used to detect out-of-order pings.
     newest: Time,
@@ -79,7 +79,7 @@ impl HeartbeatState {
             flap_hold_millis: u32::try_from(constants.flap_hold.as_millis()).unwrap_or(u32::MAX),
             is_in_maintenance: false,
             status: HeartbeatStatus::New,
-            awaited: ExpectedPing::NEVER,
+            expected_ping: ExpectedPing::NEVER,
             wake: Time::FAR_FUTURE,
             newest: newest.min(now),
             numbers: RecordCounter::default(),
@@ -88,7 +88,7 @@ impl HeartbeatState {
         state.recover_interrupted_edit(now);
         state.repair_anchor();
         state.durable.since.get_or_insert(heartbeat.created_at);
-        state.update_awaited();
+        state.update_expected_ping();
         let (status, since) = state.status_at(now);
         let was_published = state.durable.since == Some(since);
         // Only a tick may set Late, after the stored pings have been replayed.
@@ -112,7 +112,7 @@ impl HeartbeatState {
             if bodies.capacity() == 0 {
                 bodies.reserve_exact(BODIES_KEPT + 1);
             }
-            bodies.push(KeptBody {
+            bodies.push(StoredBody {
                 seq: ping.seq,
                 n: ping.n,
                 size: ping.body_kept,
@@ -138,7 +138,7 @@ impl HeartbeatState {
         input: Input<'_>,
         now: Time,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let before = effects.len();
         match input {
             Input::Ping(ping) => self.on_ping(ping, now, effects),
@@ -177,8 +177,8 @@ impl HeartbeatState {
 
     /// Records which channels were notified of the last [`Effect::Transition`], for later
     /// transitions.
-    pub fn complete(&mut self, committed: &Incident) {
-        self.durable.incidents.complete(committed);
+    pub fn merge_committed(&mut self, committed: &Incident) {
+        self.durable.incidents.merge_committed(committed);
     }
 
     /// The state to persist.
@@ -200,7 +200,7 @@ impl HeartbeatState {
 
     /// The stored ping bodies, oldest first.
     #[must_use]
-    pub fn bodies(&self) -> &[KeptBody] {
+    pub fn bodies(&self) -> &[StoredBody] {
         &self.durable.bodies
     }
 
@@ -217,7 +217,7 @@ impl HeartbeatState {
             status: self.status,
             since: self.since(),
             last_ping: self.durable.last_ping.map(|ping| ping.at),
-            due: self.awaited().map(|awaited| awaited.due),
+            due: self.expected_ping().map(|awaited| awaited.due),
         }
     }
 

@@ -7,7 +7,7 @@ use vigilmon_model::id::Epoch;
 use vigilmon_model::outcome::ReasonCode;
 
 use super::*;
-use crate::incident::{ActionKind, Incident, Refusal, Resolution, TransitionKind};
+use crate::incident::{ActionKind, Incident, Rejection, Resolution, TransitionKind};
 
 mod actions;
 mod availability;
@@ -67,7 +67,7 @@ fn cron(expression: &str, time_zone: &str) -> HeartbeatDraft {
 }
 
 fn spec(draft: &HeartbeatDraft) -> HeartbeatSpec {
-    let known = vigilmon_model::monitor::draft::Known::default();
+    let known = vigilmon_model::monitor::draft::ValidationContext::default();
     draft.check(&known).unwrap()
 }
 
@@ -128,7 +128,7 @@ impl World {
         }
     }
 
-    fn apply(&mut self, input: Input<'_>) -> Result<(), Refusal> {
+    fn apply(&mut self, input: Input<'_>) -> Result<(), Rejection> {
         self.effects.clear();
         let result = self.state.on(input, self.now, &mut self.effects);
         self.record_effects();

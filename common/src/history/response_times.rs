@@ -33,7 +33,7 @@ pub struct Timing {
     pub started: Time,
     pub outcome: OutcomeKind,
     /// The total duration.
-    pub took: Duration,
+    pub duration: Duration,
     pub phases: Phases,
 }
 
@@ -45,7 +45,7 @@ pub struct Summary {
     pub down: u32,
     pub inconclusive: u32,
     /// How long the successful checks took: those that were up or degraded.
-    pub took: Sketch,
+    pub duration: Sketch,
     /// Name resolution of successful checks.
     pub dns: PhaseSum,
     /// TCP connect of successful checks.
@@ -71,11 +71,11 @@ pub struct PhaseSum {
 pub type Points = BTreeMap<(Region, Time), Summary>;
 
 impl PhaseSum {
-    fn add(&mut self, took: Option<Duration>) {
-        if let Some(took) = took {
+    fn add(&mut self, duration: Option<Duration>) {
+        if let Some(duration) = duration {
             self.merge(Self {
                 checks: 1,
-                micros: micros(took),
+                micros: micros(duration),
             });
         }
     }
@@ -94,7 +94,7 @@ impl PhaseSum {
 }
 
 impl Summary {
-    pub fn add(&mut self, outcome: OutcomeKind, took: Duration, phases: &Phases) {
+    pub fn add(&mut self, outcome: OutcomeKind, duration: Duration, phases: &Phases) {
         let count = match outcome {
             OutcomeKind::Up => &mut self.up,
             OutcomeKind::Degraded => &mut self.degraded,
@@ -103,7 +103,7 @@ impl Summary {
         };
         *count = count.saturating_add(1);
         if matches!(outcome, OutcomeKind::Up | OutcomeKind::Degraded) {
-            self.took.add(took);
+            self.duration.add(duration);
             self.dns.add(phases.dns);
             self.connect.add(phases.connect);
             self.tls.add(phases.tls);
@@ -118,7 +118,7 @@ impl Summary {
         self.degraded = self.degraded.saturating_add(other.degraded);
         self.down = self.down.saturating_add(other.down);
         self.inconclusive = self.inconclusive.saturating_add(other.inconclusive);
-        self.took.merge(&other.took);
+        self.duration.merge(&other.duration);
         self.dns.merge(other.dns);
         self.connect.merge(other.connect);
         self.tls.merge(other.tls);
@@ -129,13 +129,13 @@ impl Summary {
     /// The median duration of successful checks.
     #[must_use]
     pub fn median(&self) -> Option<Duration> {
-        self.took.percentile(50)
+        self.duration.percentile(50)
     }
 
     /// The 95th percentile of the duration of successful checks.
     #[must_use]
     pub fn p95(&self) -> Option<Duration> {
-        self.took.percentile(95)
+        self.duration.percentile(95)
     }
 
     /// The mean duration of each phase.
@@ -154,7 +154,7 @@ impl Summary {
 /// Aggregates a monitor's results into points of length `step`. Of results with the same natural
 /// key, only the earliest counts. Pass all results of a point together, because duplicates are not
 /// detected across calls.
-pub fn summarise(mut results: Vec<Timing>, step: Duration, points: &mut Points) {
+pub fn summarize(mut results: Vec<Timing>, step: Duration, points: &mut Points) {
     results.sort_by_key(|timing| (timing.agent, timing.run, timing.started));
     results.dedup_by_key(|timing| (timing.agent, timing.run));
     let begin = |timing: &Timing| timing.started.floor(step);
@@ -162,7 +162,7 @@ pub fn summarise(mut results: Vec<Timing>, step: Duration, points: &mut Points) 
         let point = (group[0].region.clone(), begin(&group[0]));
         let summary = points.entry(point).or_default();
         for timing in group {
-            summary.add(timing.outcome, timing.took, &timing.phases);
+            summary.add(timing.outcome, timing.duration, &timing.phases);
         }
     }
 }

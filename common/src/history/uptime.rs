@@ -37,7 +37,7 @@ mod timeline;
 pub use counted::{CountedOutage, CountedOutages};
 pub use figures::{Daily, Outage, OutagePeriod, Percent, Uptime};
 pub use jump::ClockJump;
-pub use log::{Judged, UptimeLog, next_mark, until_next_mark};
+pub use log::{Evaluable, UptimeLog, next_mark, until_next_mark};
 pub use outage::outages;
 pub(crate) use outage::since_last_jump;
 pub use query::UptimeAt;
@@ -52,7 +52,7 @@ pub const MARK_EVERY: Duration = Duration::from_mins(1);
 /// deleted.
 pub const RUNNING_MAX: Duration = Duration::from_hours(1);
 /// The standard uptime periods and their labels, shortest first.
-pub const LATELY: [(&str, Duration); 4] = [
+pub const UPTIME_PERIODS: [(&str, Duration); 4] = [
     ("24h", days(1)),
     ("7d", days(7)),
     ("30d", days(30)),
@@ -69,34 +69,34 @@ const fn days(count: u64) -> Duration {
 
 /// A stored uptime record: a state and the period in which it applied.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Mark {
-    pub what: Marked,
+pub struct UptimeMark {
+    pub state: MarkState,
     pub from: Time,
     /// `None` while ongoing.
     pub to: Option<Time>,
 }
 
-impl Mark {
+impl UptimeMark {
     /// The mark that stores a reading of the clock, from which the next start detects a jump. The
     /// newest `Running` mark is not sufficient, because a wrong clock may have left it in the future.
     #[must_use]
     pub const fn clock_reading(now: Time) -> Self {
         Self {
-            what: Marked::Running,
+            state: MarkState::Running,
             from: now,
             to: None,
         }
     }
 }
 
-/// The state that a [`Mark`] records.
+/// The state that a [`UptimeMark`] records.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Marked {
+pub enum MarkState {
     /// The engine was running. Only a mark with an end counts, because a crash would leave it open.
     /// The store keeps one without an end: the last reading of the clock.
     Running,
     /// A monitor or heartbeat could not be evaluated.
-    Unjudged(MonitorId),
+    Unevaluated(MonitorId),
     /// A monitor or heartbeat was down during this incident.
     Down(MonitorId, IncidentId),
 }

@@ -14,7 +14,7 @@ use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::time::Time;
 use vigilmon_model::trace::{CheckTrace, ServerCertificate};
 
-use super::{Incident, MonitorFacts, Subject, Transition, TransitionKind};
+use super::{Incident, MonitorDetails, Subject, Transition, TransitionKind};
 
 pub mod changed_settings;
 mod concurrent;
@@ -96,7 +96,7 @@ impl EndpointChange {
     /// Compares the votes that opened the incident with its stored last passed checks.
     #[must_use]
     pub fn select(incident: &Incident) -> Vec<Self> {
-        let is_direct = facts(incident).is_some_and(|it| !INDIRECT_TYPES.contains(&&*it.kind));
+        let is_direct = details(incident).is_some_and(|it| !INDIRECT_TYPES.contains(&&*it.kind));
         let opened = incident.transitions.first().filter(|_| is_direct);
         let Some(votes) = opened.and_then(Transition::failing_votes) else {
             return Vec::new();
@@ -182,10 +182,10 @@ impl Recurrence {
 /// The monitor or heartbeat of an incident. `None` for a system incident.
 #[must_use]
 pub fn monitor_of(incident: &Incident) -> Option<MonitorId> {
-    facts(incident).map(|it| it.id)
+    details(incident).map(|it| it.id)
 }
 
-const fn facts(incident: &Incident) -> Option<&MonitorFacts> {
+const fn details(incident: &Incident) -> Option<&MonitorDetails> {
     match &incident.subject {
         Subject::Monitor(facts) => Some(facts),
         Subject::System(_) => None,

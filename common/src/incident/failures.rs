@@ -122,9 +122,9 @@ mod tests {
                 monitor: MonitorId::from_bytes([1; 16]),
                 agent: AgentId::from_bytes([1; 16]),
                 run: Run::Slot(Time::EPOCH),
-                meaning: CheckHash(0),
+                check_hash: CheckHash(0),
                 started: Time::EPOCH,
-                took: Duration::ZERO,
+                duration: Duration::ZERO,
                 lateness: Duration::ZERO,
                 outcome: if word == "up" {
                     Outcome::Up

@@ -67,7 +67,7 @@ impl IncidentFilter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::incident::{MonitorFacts, Resolution, Scope};
+    use crate::incident::{MonitorDetails, Resolution, Scope};
     use vigilmon_model::id::{IncidentId, ProjectId};
     use vigilmon_model::monitor::Severity;
     use vigilmon_model::outcome::{Reason, ReasonCode};
@@ -79,7 +79,7 @@ mod tests {
     }
 
     fn incident(start: i64, end: Option<i64>) -> Incident {
-        let facts = MonitorFacts {
+        let facts = MonitorDetails {
             id: MONITOR,
             name: "api".to_owned(),
             kind: "http".to_owned(),

@@ -7,7 +7,7 @@ use vigilmon_model::monitor::Severity;
 use vigilmon_model::outcome::Reason;
 
 use super::context::LastPass;
-use super::{Evidence, Incident, Jumps, MonitorFacts, Snapshot, Subject};
+use super::{Evidence, Incident, Jumps, MonitorDetails, Snapshot, Subject};
 
 /// What was observed after the incident opened.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -62,7 +62,7 @@ impl Incident {
     }
 
     /// Applies an edit of the monitor or heartbeat. Returns whether the incident changed.
-    pub(crate) fn set_subject(&mut self, facts: MonitorFacts, severity: Severity) -> bool {
+    pub(crate) fn set_subject(&mut self, facts: MonitorDetails, severity: Severity) -> bool {
         let subject = Subject::Monitor(facts);
         let has_changed = self.subject != subject || self.severity != severity;
         self.subject = subject;

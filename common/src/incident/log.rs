@@ -56,7 +56,7 @@ impl ActionKind {
 
 /// Why an action was rejected. A rejected action changes nothing.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum Refusal {
+pub enum Rejection {
     #[error("there is no open incident")]
     NotOpen,
     /// The monitor is still down.
@@ -195,12 +195,12 @@ impl<I: BorrowMut<Incident> + From<Incident> + Into<Box<Incident>>> IncidentLogO
 
     /// Merges the completed evidence and the notified channels from the committed copy of the last
     /// transition, so that later transitions include them.
-    pub fn complete(&mut self, committed: &Incident) {
+    pub fn merge_committed(&mut self, committed: &Incident) {
         let open = self.open_mut().filter(|open| open.id == committed.id);
         let Some((open, last)) = open.zip(committed.transitions.last()) else {
             return;
         };
-        open.told.clone_from(&committed.told);
+        open.notified.clone_from(&committed.notified);
         open.scheduled.clone_from(&committed.scheduled);
         if open.latest.jumps.is_none() {
             open.latest.jumps.clone_from(&committed.latest.jumps);

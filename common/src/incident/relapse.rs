@@ -109,9 +109,9 @@ impl Incident {
         self.status = IncidentStatus::Open;
         self.acknowledged_by = None;
         // Only a held relapse is still valid. Rerouting replaces what the acknowledgment canceled.
-        let is_notified = |channel| self.told.iter().any(|it| it.channel == channel);
+        let is_notified = |channel| self.notified.iter().any(|it| it.channel == channel);
         self.scheduled
-            .rows
+            .entries
             .retain(|row| row.kind == ScheduledKind::Held && is_notified(row.channel));
     }
 }
@@ -130,7 +130,7 @@ impl Transition {
                 return facts.state == HeartbeatStatus::Down;
             }
             let regions = evidence.regions.iter();
-            let failing = regions.filter(|it| it.standing == VoteState::Failing);
+            let failing = regions.filter(|it| it.vote_state == VoteState::Failing);
             match self.scope {
                 Scope::Global | Scope::System => failing.count() >= evidence.required.into(),
                 Scope::Regional => failing.count() > 0,

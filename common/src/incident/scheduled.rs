@@ -15,7 +15,7 @@ use super::Dependencies;
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Scheduled {
     /// For each channel, at most one reminder and one other notification.
-    pub rows: Vec<ScheduledRow>,
+    pub entries: Vec<ScheduledEntry>,
     /// How many configuration changes have added notifications. Part of their idempotency keys.
     pub reroutes: u32,
     /// Whether the incident was stored by a version that kept no such record. The record is then
@@ -49,7 +49,7 @@ pub struct Handoffs {
 
 /// A waiting outbox entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct ScheduledRow {
+pub struct ScheduledEntry {
     /// The entry's number in the outbox.
     pub id: u64,
     pub channel: ChannelId,
@@ -69,7 +69,7 @@ pub enum ScheduledKind {
     Reminder(u32),
 }
 
-impl ScheduledRow {
+impl ScheduledEntry {
     #[must_use]
     pub const fn is_reminder(&self) -> bool {
         matches!(self.kind, ScheduledKind::Reminder(_))
@@ -79,9 +79,9 @@ impl ScheduledRow {
 impl Scheduled {
     /// A channel's reminder, or its escalation step or held notification.
     #[must_use]
-    pub fn find(&self, channel: ChannelId, is_reminder: bool) -> Option<ScheduledRow> {
-        let mut rows = self.rows.iter().copied();
-        rows.find(|row| row.channel == channel && row.is_reminder() == is_reminder)
+    pub fn find(&self, channel: ChannelId, is_reminder: bool) -> Option<ScheduledEntry> {
+        let mut entries = self.entries.iter().copied();
+        entries.find(|row| row.channel == channel && row.is_reminder() == is_reminder)
     }
 
     /// Records that a channel is sent a page that replaces any undelivered one.
@@ -92,7 +92,7 @@ impl Scheduled {
 
     /// Removes the entry that [`Self::find`] returns.
     pub(crate) fn remove(&mut self, channel: ChannelId, is_reminder: bool) {
-        self.rows
+        self.entries
             .retain(|row| row.channel != channel || row.is_reminder() != is_reminder);
     }
 }

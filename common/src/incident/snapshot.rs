@@ -72,7 +72,7 @@ impl Transition {
     /// Its votes, if it set the incident's scope while a region was failing.
     pub(super) fn failing_votes(&self) -> Option<Votes<'_>> {
         let regions = &self.evidence.as_ref()?.regions;
-        let is_failing = regions.iter().any(|it| it.standing == VoteState::Failing);
+        let is_failing = regions.iter().any(|it| it.vote_state == VoteState::Failing);
         (self.kind.sets_scope() && is_failing).then_some(Votes {
             at: self.at,
             regions,
@@ -97,7 +97,7 @@ impl<'a> Votes<'a> {
         let mut samples: Vec<_> = regions.filter_map(|it| self.sample(it)).collect();
         let failing = samples.iter().filter(|it| it.is_failing());
         let began = failing
-            .map(|it| it.agent.run_started.unwrap_or(it.started))
+            .map(|it| it.agent.streak_started_at.unwrap_or(it.started))
             .min();
         samples.retain(|it| it.is_failing() || Some(it.started) >= began);
         samples
@@ -108,14 +108,14 @@ impl<'a> Votes<'a> {
         let samples = self.samples();
         self.regions
             .iter()
-            .filter(|it| it.standing == VoteState::Passing)
+            .filter(|it| it.vote_state == VoteState::Passing)
             .map(|it| &it.region)
             .filter(move |region| samples.iter().all(|it| it.region != *region))
     }
 
     /// The newest check that agrees with the region's vote.
     fn sample(self, region: &'a RegionEvidence) -> Option<Sample<'a>> {
-        let is_failing = match region.standing {
+        let is_failing = match region.vote_state {
             VoteState::Failing => true,
             VoteState::Passing => false,
             VoteState::Stale | VoteState::Abstaining => return None,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::RULE_LABEL;
 use super::request::{NAME_MAX, line};
-use crate::incident::MonitorFacts;
+use crate::incident::MonitorDetails;
 
 /// One subject, or all alerts of one rule.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -19,7 +19,7 @@ pub struct ListEntry {
 
 impl ListEntry {
     /// Merges the alerts that share a rule, at the position of the first.
-    pub fn of_alerts<'a>(alerts: impl IntoIterator<Item = &'a MonitorFacts>) -> Vec<Self> {
+    pub fn of_alerts<'a>(alerts: impl IntoIterator<Item = &'a MonitorDetails>) -> Vec<Self> {
         let alerts = alerts.into_iter();
         Self::merged(alerts.map(|it| (it.name.clone(), rule(&it.labels))))
     }

@@ -11,9 +11,9 @@ use vigilmon_model::time::Time;
 use super::Now;
 use crate::fleet::system::Cause;
 use crate::incident::{AFFECTED_MAX, Incident, Subject};
-use crate::notify::matching::Case;
+use crate::notify::matching::MatchInput;
 use crate::notify::routing::Routing;
-use crate::notify::unheard::has_recipient;
+use crate::notify::unrouted::has_recipient;
 
 const RESOLVED_AFTER: Duration = Duration::from_hours(1);
 
@@ -31,7 +31,7 @@ impl Loss {
 
     /// The subject of its incident.
     #[must_use]
-    pub const fn about(self) -> &'static str {
+    pub const fn resource(self) -> &'static str {
         match self {
             Self::Limit => "alert limits",
             Self::PreviousKey => "previous alert URL",
@@ -96,7 +96,7 @@ impl Losses {
         let is_own = incident.is_open() && incident.reason.code == ReasonCode::AlertsUnreported;
         if let Some(loss) = Loss::ALL
             .into_iter()
-            .find(|it| is_own && it.about() == facts.about)
+            .find(|it| is_own && it.resource() == facts.resource)
         {
             let report = LossReport {
                 names: facts.affected.iter().cloned().collect(),
@@ -126,7 +126,7 @@ impl Losses {
         let report = self.0.get(&(project, loss))?;
         Some(Cause {
             code: ReasonCode::AlertsUnreported,
-            about: loss.about().to_owned(),
+            resource: loss.resource().to_owned(),
             summary: format!(
                 "{}; this resolves an hour after the last occurrence",
                 loss.summary()
@@ -141,9 +141,9 @@ impl Losses {
 /// Whether an alert is critical, has notified no channel, and selects neither a channel nor an escalation step.
 #[must_use]
 pub fn is_unrouted(incident: &Incident, routing: &Routing) -> bool {
-    let case = Case::of(incident);
+    let case = MatchInput::of(incident);
     incident.severity == Severity::Critical
-        && incident.told.is_empty()
+        && incident.notified.is_empty()
         && !has_recipient(&case, &[], routing)
 }
 

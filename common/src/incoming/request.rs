@@ -15,7 +15,7 @@ use vigilmon_model::problem::Problems;
 use vigilmon_model::text::truncate_chars;
 use vigilmon_model::time::Time;
 
-use crate::incident::MonitorFacts;
+use crate::incident::MonitorDetails;
 
 /// The smallest useful request.
 pub const EXAMPLE: &str = r#"{"alerts": [{"labels": {"alertname": "Example"}}]}"#;
@@ -65,7 +65,7 @@ pub struct Request {
 #[derive(Clone, Debug)]
 pub struct Alert {
     /// Its `id` identifies the alert.
-    pub facts: MonitorFacts,
+    pub details: MonitorDetails,
     pub severity: Severity,
     pub is_firing: bool,
     /// The value of its `incident` label, which an alert that Vigilmon itself sent has.
@@ -118,10 +118,10 @@ impl Alert {
         let pairs = labels.iter().map(|(key, value)| (*key, value.as_ref()));
         let status = alert["status"].as_str().unwrap_or_default();
         Self {
-            facts: MonitorFacts {
+            details: MonitorDetails {
                 id: incoming_alert_id(project, &fingerprint, pairs),
                 name: name(&labels),
-                kind: MonitorFacts::INCOMING.to_owned(),
+                kind: MonitorDetails::INCOMING.to_owned(),
                 target: String::new(),
                 invert: false,
                 labels: kept_labels(&labels),
@@ -295,10 +295,10 @@ mod tests {
             "endsAt": "0001-01-01T00:00:00Z",
             "generatorURL": "http://prometheus.test/graph",
         }));
-        assert_eq!(alert.facts.name, "DiskFull (db1:9100)");
+        assert_eq!(alert.details.name, "DiskFull (db1:9100)");
         assert_eq!((alert.severity, alert.is_firing), (Severity::Warning, true));
         assert_eq!(alert.reason.text, "At 97%.  Act now.");
-        let annotations = &alert.facts.annotations;
+        let annotations = &alert.details.annotations;
         assert_eq!(annotations.description(), Some("At 97%.\nAct now."));
         assert_eq!(
             annotations.source_url(),
@@ -309,7 +309,7 @@ mod tests {
             (alert.starts_at, alert.ends_at),
             (Some(NOW.moved(-59_877)), None)
         );
-        assert_eq!(alert.facts.labels["incoming"], "true");
+        assert_eq!(alert.details.labels["incoming"], "true");
     }
 
     #[test]
@@ -330,7 +330,7 @@ mod tests {
                 "status": value, "startsAt": value, "generatorURL": value, "fingerprint": value, "labels": labels,
                 "annotations": {"summary": value, "description": value, &long: value, "grafana_state_reason": value, "runbook_url": "javascript:alert(1)"},
             }));
-            let facts = &alert.facts;
+            let facts = &alert.details;
             assert_eq!(
                 (alert.is_firing, alert.severity),
                 (true, Severity::Critical)
@@ -346,7 +346,7 @@ mod tests {
             assert_eq!(facts.annotations.runbook_url(), None);
         }
         assert_eq!(
-            parse(json!({"labels": 5, "annotations": []})).facts.name,
+            parse(json!({"labels": 5, "annotations": []})).details.name,
             "Alert"
         );
         assert_eq!(
@@ -359,7 +359,7 @@ mod tests {
     fn the_identity_has_all_original_labels_and_the_fingerprint() {
         let id = |label: String, fingerprint| {
             parse(json!({"labels": {"a": label}, "fingerprint": fingerprint}))
-                .facts
+                .details
                 .id
         };
         let long = "x".repeat(300);
@@ -411,7 +411,7 @@ mod tests {
             (json!({"job": "api", "team": "shop"}), "Rule"),
         ] {
             labels["alertname"] = json!("Rule");
-            assert_eq!(parse(json!({"labels": labels})).facts.name, expected);
+            assert_eq!(parse(json!({"labels": labels})).details.name, expected);
         }
     }
 
@@ -451,7 +451,7 @@ mod tests {
             assert_eq!(
                 (
                     alert.reason.text.as_str(),
-                    alert.facts.annotations.description()
+                    alert.details.annotations.description()
                 ),
                 (reason, description)
             );

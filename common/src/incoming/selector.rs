@@ -8,7 +8,7 @@ use vigilmon_model::monitor::draft::common::check_label_selector;
 use vigilmon_model::problem::Problems;
 
 use super::{LABEL, RULE_LABEL, rule};
-use crate::incident::MonitorFacts;
+use crate::incident::MonitorDetails;
 
 /// These keep a selector narrow if an alert has too many labels.
 const FIRST: [&str; 3] = [LABEL.0, RULE_LABEL, "severity"];
@@ -16,7 +16,7 @@ const FIRST: [&str; 3] = [LABEL.0, RULE_LABEL, "severity"];
 /// As many of an alert's labels as a silence accepts. `None` unless it is an alert with a rule, because the
 /// selector could otherwise match unrelated alerts.
 #[must_use]
-pub fn selector(facts: &MonitorFacts) -> Option<BTreeMap<String, String>> {
+pub fn selector(facts: &MonitorDetails) -> Option<BTreeMap<String, String>> {
     rule(&facts.labels).filter(|_| facts.is_incoming())?;
     let mut labels = Vec::from_iter(facts.labels.clone());
     labels.retain(is_accepted);
@@ -50,7 +50,7 @@ mod tests {
         (0..40).for_each(|n| labels[format!("a{n}")] = json!("1"));
         let body = json!({"alerts": [{"labels": labels}]});
         let request = Request::parse(&body, ProjectId::DEFAULT, Time::EPOCH).unwrap();
-        let selector = selector(&request.alerts[0].facts).unwrap();
+        let selector = selector(&request.alerts[0].details).unwrap();
         assert_eq!(selector.len(), LABELS_MAX);
         assert!(FIRST.iter().all(|key| selector.contains_key(*key)));
         assert!(!selector.contains_key(&too_long));

@@ -40,7 +40,7 @@ pub struct Now {
 /// A change of the incident.
 #[derive(Debug)]
 pub enum Effect {
-    /// Commit it with its notifications, and pass the result to [`AlertState::complete`].
+    /// Commit it with its notifications, and pass the result to [`AlertState::merge_committed`].
     Transition(Box<Incident>),
     /// A hold has begun. Commit the open incident.
     Held,
@@ -138,9 +138,9 @@ impl AlertState {
         self.log.open.is_none() && now.steady >= self.seen_at + KEPT_FOR
     }
 
-    /// See [`IncidentLogOf::complete`].
-    pub fn complete(&mut self, committed: &Incident) {
-        self.log.complete(committed);
+    /// See [`IncidentLogOf::merge_committed`].
+    pub fn merge_committed(&mut self, committed: &Incident) {
+        self.log.merge_committed(committed);
     }
 
     /// Applies a firing or a resolution. `next_id` is called if an incident opens.
@@ -182,7 +182,7 @@ impl AlertState {
             None => effects.extend(self.open(alert, next_id(), constants, now)),
             Some(open) => {
                 let has_changed = open.set_reason(&alert.reason)
-                    | open.set_subject(alert.facts.clone(), alert.severity);
+                    | open.set_subject(alert.details.clone(), alert.severity);
                 if open.up_spans.is_up() {
                     open.up_spans.relapse(now.wall);
                     self.flapping.count(now.steady, constants);
@@ -259,7 +259,10 @@ impl AlertState {
                 duration::format(relapse_delay(constants)),
             ),
         };
-        let (subject, reason) = (Subject::Monitor(alert.facts.clone()), alert.reason.clone());
+        let (subject, reason) = (
+            Subject::Monitor(alert.details.clone()),
+            alert.reason.clone(),
+        );
         let incident = Incident::new(
             id,
             Scope::Global,
@@ -333,7 +336,7 @@ fn evidence(rule: &str) -> Evidence {
         rule: rule.to_owned(),
         policy: String::new(),
         required: 0,
-        otherwise: String::new(),
+        counterfactual: String::new(),
         regions: Vec::new(),
         heartbeat: None,
     }

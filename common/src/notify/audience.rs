@@ -11,15 +11,17 @@ use vigilmon_model::id::{ChannelId, RouteId};
 use vigilmon_model::monitor::{CompactSpec, Severity};
 use vigilmon_model::time::Time;
 
-use crate::fleet::unjudged::outages;
+use crate::fleet::unevaluated::outages;
 use crate::incident::{Incident, NotifiedChannel, Subject};
 use crate::notify::channel::{Route, event};
 use crate::notify::dependencies::Outage;
 use crate::notify::hold::Reason;
-use crate::notify::matching::{Case, asks_for, mismatches, picks, silenced, steps};
+use crate::notify::matching::{
+    MatchInput, includes_event, mismatches, select_channels, silenced, steps,
+};
+use crate::notify::outbox::OutboxEntry;
 use crate::notify::plan::outage_channels;
 use crate::notify::routing::Routing;
-use crate::notify::row::OutboxEntry;
 use crate::notify::silenced::postpone;
 use crate::notify::system::has_entry;
 
@@ -84,7 +86,7 @@ impl Audience {
             opened: false,
         };
         incident.severity = self.severity;
-        incident.told = (&self.channels - &self.silenced)
+        incident.notified = (&self.channels - &self.silenced)
             .iter()
             .map(recipient)
             .collect();
@@ -104,8 +106,8 @@ pub fn monitors_of(incident: &Incident) -> Option<&[String]> {
 
 /// The global incident that a monitor would have with a quorum.
 #[must_use]
-pub fn case(spec: &CompactSpec) -> Case<'_> {
-    Case::outage(&spec.name, &spec.labels, spec.severity)
+pub fn case(spec: &CompactSpec) -> MatchInput<'_> {
+    MatchInput::outage(&spec.name, &spec.labels, spec.severity)
 }
 
 /// The channels that are notified immediately, unless they are silenced.
@@ -116,7 +118,7 @@ pub(super) fn channels(spec: &CompactSpec, routing: &Routing) -> BTreeSet<Channe
 fn routes(spec: &CompactSpec, routing: &Routing) -> impl Iterator<Item = RouteId> {
     let escalates = |route: &&Route| {
         (!route.then.is_empty() || route.remind.is_some())
-            && asks_for(&route.events, event::OPENED)
+            && includes_event(&route.events, event::OPENED)
             && mismatches(route, &case(spec)).next().is_none()
     };
     routing.routes.values().filter(escalates).map(|it| it.id)
@@ -129,8 +131,8 @@ pub fn is_covered(spec: &CompactSpec, ancestors: &[Outage], routing: &Routing) -
     if ancestors.is_empty() {
         return false;
     }
-    let mut own = picks(&case(spec), &spec.notify, routing);
-    own.retain(|(_, by)| asks_for(by.events(), event::OPENED));
+    let mut own = select_channels(&case(spec), &spec.notify, routing);
+    own.retain(|(_, by)| includes_event(by.events(), event::OPENED));
     let own: BTreeSet<ChannelId> = match own.is_empty() {
         true => channels(spec, routing),
         false => own.into_iter().map(|(to, _)| to).collect(),

@@ -15,7 +15,7 @@ use vigilmon_model::outcome::Reason;
 use vigilmon_model::time::Time;
 
 use crate::incident::{
-    Evidence, Incident, IncidentStatus, MonitorFacts, Scope, Subject, Transition, TransitionKind,
+    Evidence, Incident, IncidentStatus, MonitorDetails, Scope, Subject, Transition, TransitionKind,
     VoteState,
 };
 use crate::report::Summary;
@@ -467,7 +467,7 @@ fn reason_part(reason: &Reason) -> ReasonPart {
     }
 }
 
-fn monitor_part(facts: &MonitorFacts) -> MonitorPart {
+fn monitor_part(facts: &MonitorDetails) -> MonitorPart {
     MonitorPart {
         id: facts.id.to_string(),
         name: facts.name.clone(),
@@ -524,7 +524,7 @@ fn subject(subject: &Subject) -> (Option<MonitorPart>, Option<SystemPart>) {
         Subject::Monitor(facts) => (Some(monitor_part(facts)), None),
         Subject::System(facts) => {
             let system = SystemPart {
-                about: facts.about.clone(),
+                about: facts.resource.clone(),
                 summary: facts.summary.clone(),
                 affected: facts.affected.clone(),
             };
@@ -540,7 +540,7 @@ fn regions(incident: &Incident, evidence: &Evidence) -> RegionsPart {
         ..RegionsPart::default()
     };
     for region in &evidence.regions {
-        let list = match region.standing {
+        let list = match region.vote_state {
             VoteState::Failing => &mut part.failing,
             VoteState::Passing => &mut part.passing,
             VoteState::Stale => &mut part.stale,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vigilmon_model::id::{ChannelId, ProjectId, RouteId};
 use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::Name;
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::redact::is_masked_header;
 use vigilmon_model::shell::shell_word;
@@ -161,7 +161,7 @@ impl Channel {
         let has_alert = |incident: &&Incident| incident.is_open() && incident.has_alerted(self.id);
         let name = |incident: &'a Incident| match &incident.subject {
             Subject::Monitor(monitor) => monitor.name.as_str(),
-            Subject::System(system) => system.about.as_str(),
+            Subject::System(system) => system.resource.as_str(),
         };
         let mut names: Vec<&str> = incidents.into_iter().filter(has_alert).map(name).collect();
         if names.is_empty() {
@@ -171,7 +171,7 @@ impl Channel {
         let listed = abbreviated_to(names.iter().copied(), LISTED_MAX);
         Some(format!(
             "{} ({listed})",
-            counted(names.len(), "open incident")
+            pluralize(names.len(), "open incident")
         ))
     }
 }
@@ -240,7 +240,7 @@ impl ChannelKind {
             Self::Webhook { shown, .. } | Self::Post { shown, .. } => shown.clone(),
             Self::Email { to } => to.join(", "),
             Self::Inbox => "the demo inbox".to_owned(),
-            Self::Rotation(rotation) => counted(rotation.members.len(), "member"),
+            Self::Rotation(rotation) => pluralize(rotation.members.len(), "member"),
         }
     }
 
@@ -498,7 +498,7 @@ mod tests {
     #[test]
     fn changing_a_paging_channel_warns_only_about_its_own_open_alerts() {
         let notified = |n, opened| Incident {
-            told: vec![NotifiedChannel {
+            notified: vec![NotifiedChannel {
                 channel: id(n),
                 events: Vec::new(),
                 opened,
@@ -524,7 +524,7 @@ mod tests {
     #[test]
     fn changing_any_channel_refers_to_resending_unless_that_is_automatic() {
         let mut open = Incident {
-            told: vec![NotifiedChannel {
+            notified: vec![NotifiedChannel {
                 channel: id(1),
                 events: Vec::new(),
                 opened: true,
@@ -545,11 +545,11 @@ mod tests {
 
     #[test]
     fn only_a_pending_or_abandoned_opening_has_not_arrived() {
+        use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject};
         use crate::notify::resend::lacks_opening;
-        use crate::notify::row::{OutboxEntry, RowSubject};
 
         let mut open = incident(Scope::Global);
-        let subject = (RowSubject::Incident(open.id), 1);
+        let subject = (OutboxEntrySubject::Incident(open.id), 1);
         let mut entry = OutboxEntry::new(1, String::new(), subject, id(1), Time::EPOCH);
         for (event, only, lacks) in [
             ("incident.opened", None, true),

@@ -1,4 +1,4 @@
-//! What a channel receives although nothing refers to it, according to [`picks`].
+//! What a channel receives although nothing refers to it, according to [`select_channels`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use vigilmon_model::text::abbreviated;
 
 use crate::incident::Scope;
 use crate::notify::channel::Channel;
-use crate::notify::matching::{About, Case, SelectionRule, picks};
+use crate::notify::matching::{MatchInput, MatchSubject, SelectionRule, select_channels};
 use crate::notify::on_call::OnCall;
 use crate::notify::routing::Routing;
 
@@ -77,16 +77,16 @@ pub fn former_members_warning(former: &Channel, after: &Routing) -> Option<Strin
 /// The channels to which default routing sends the alerts of monitors, and system incidents.
 fn recipients(routing: &Routing) -> [BTreeSet<ChannelId>; 2] {
     let labels = &BTreeMap::new();
-    let monitor = (Scope::Global, About::Monitor { name: "", labels });
-    [monitor, (Scope::System, About::System)].map(|(scope, about)| {
+    let monitor = (Scope::Global, MatchSubject::Monitor { name: "", labels });
+    [monitor, (Scope::System, MatchSubject::System)].map(|(scope, about)| {
         let all = Severity::ALL.into_iter().flat_map(|severity| {
-            let case = Case {
+            let case = MatchInput {
                 severity,
                 scope,
-                about,
+                subject: about,
                 warning: None,
             };
-            picks(&case, &[], routing)
+            select_channels(&case, &[], routing)
         });
         let by_default = all.filter(|(_, rule)| matches!(rule, SelectionRule::Default));
         by_default.map(|(id, _)| id).collect()

@@ -44,7 +44,9 @@ use std::time::Duration;
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
-use crate::notify::row::{OutboxEntry, Purpose, Recipients, RowState, RowSubject};
+use crate::notify::outbox::{
+    OutboxEntry, OutboxEntryState, OutboxEntrySubject, Purpose, Recipients,
+};
 use crate::warning;
 
 mod channel_failures;
@@ -71,7 +73,8 @@ use channel_failures::Hold;
 use context::Context;
 pub use effects::{Change, Effects, Input, Report};
 pub use outcome::{
-    Attempted, DeliveryOutcome, Failure, FailureKind, RETRY_MAX, RETRY_MIN, Refusal, backoff,
+    Attempted, DeliveryOutcome, Failure, FailureKind, RETRY_MAX, RETRY_MIN, RejectedRecipient,
+    backoff,
 };
 use queue::{Destination, Queues};
 pub use queue::{FAILING_AFTER, Limits};
@@ -87,7 +90,7 @@ pub type Retries = BTreeMap<ChannelId, (usize, String)>;
 /// How long an entry is retried.
 pub const EXPIRY: Duration = Duration::from_secs(24 * 3_600);
 /// The retry period for failures caused by the coordinator's own configuration.
-pub const DOUBT: Duration = Duration::from_secs(300);
+pub const CONFIG_ERROR_RETRY: Duration = Duration::from_secs(300);
 /// The number of failed attempts after which the fallback channel gets a copy.
 pub const COPY_AFTER_FAILURES: u32 = 3;
 /// The time after which the fallback channel gets a copy, regardless of attempts.
@@ -129,11 +132,11 @@ pub struct Delivery {
     copy_due: BTreeSet<(Time, u64)>,
     /// Settled entries that stay in the store while their subject is active: resolutions, and
     /// delivered fallback copies, whose channels must also receive later notifications.
-    retained: BTreeMap<RowSubject, Vec<OutboxEntry>>,
+    retained: BTreeMap<OutboxEntrySubject, Vec<OutboxEntry>>,
     /// Deferred entries that are not yet due or await their owner's decision.
     waiting: Waiting,
     /// Subjects whose final notification is pending.
-    ending: BTreeSet<RowSubject>,
+    ending: BTreeSet<OutboxEntrySubject>,
     settled: Settled,
 }
 
@@ -158,8 +161,8 @@ impl Delivery {
         match input {
             Input::Added(entries) => self.added(entries, &mut cx),
             Input::Finished {
-                row: id,
-                answer: outcome,
+                entry_id: id,
+                outcome,
                 random,
             } => self.finished(id, outcome, random, &mut cx),
             Input::ChannelSaved(channel) => {
@@ -173,8 +176,10 @@ impl Delivery {
             Input::ClockSet(by_millis) => self.clock_set(by_millis, &mut cx),
             Input::SilenceEnded => self.waiting.reevaluate_held(now, |_| true),
             Input::HoldsChanged(incidents) => {
-                let subjects: BTreeSet<_> =
-                    incidents.into_iter().map(RowSubject::Incident).collect();
+                let subjects: BTreeSet<_> = incidents
+                    .into_iter()
+                    .map(OutboxEntrySubject::Incident)
+                    .collect();
                 self.waiting
                     .reevaluate_held(now, |entry| subjects.contains(&entry.subject));
             }
@@ -217,7 +222,10 @@ impl Delivery {
     }
 
     /// A subject's escalation steps that have not fired.
-    pub fn waiting_steps(&self, subject: &RowSubject) -> impl Iterator<Item = &OutboxEntry> {
+    pub fn waiting_steps(
+        &self,
+        subject: &OutboxEntrySubject,
+    ) -> impl Iterator<Item = &OutboxEntry> {
         let entries = self.waiting.of(subject);
         entries.filter(|entry| entry.purpose == Purpose::Step)
     }
@@ -339,9 +347,9 @@ impl Delivery {
             }
             if entry.is_waiting() {
                 self.defer(entry, cx);
-            } else if entry.state == RowState::Pending && was_empty {
+            } else if entry.state == OutboxEntryState::Pending && was_empty {
                 self.insert(entry, cx);
-            } else if entry.state == RowState::Pending {
+            } else if entry.state == OutboxEntryState::Pending {
                 self.enqueue(entry, cx);
             } else if matches!(
                 entry.purpose,
@@ -439,11 +447,14 @@ impl Delivery {
         match outcome {
             DeliveryOutcome::Delivered => self.delivered(entry, cx),
             DeliveryOutcome::Failed(failure) => self.failed(entry, failure, random, cx),
-            DeliveryOutcome::ByReceiver { reached, refusals } => {
-                self.apply_recipient_outcomes(entry, reached, refusals, random, cx);
+            DeliveryOutcome::ByReceiver {
+                reached,
+                rejected_recipients,
+            } => {
+                self.apply_recipient_outcomes(entry, reached, rejected_recipients, random, cx);
             }
             DeliveryOutcome::Skipped(reason) => {
-                self.settle(id, RowState::Suppressed(reason), cx);
+                self.settle(id, OutboxEntryState::Suppressed(reason), cx);
                 // The entry may have failed with an earlier template. An empty queue is not
                 // failing.
                 let to = Destination::of(&entry);
@@ -454,7 +465,7 @@ impl Delivery {
             DeliveryOutcome::Withheld(reason) => {
                 self.queues.queue(&Destination::of(&entry)).failing_since = None;
                 self.copy(id, cx);
-                self.settle(id, RowState::Suppressed(reason), cx);
+                self.settle(id, OutboxEntryState::Suppressed(reason), cx);
             }
         }
         self.resume(related, self.entries.contains_key(&id), cx.now);
@@ -466,7 +477,7 @@ impl Delivery {
         let to = Destination::of(&entry);
         self.update(entry.clone());
         self.supersede_earlier(&entry, cx);
-        self.settle(id, RowState::Sent(cx.now), cx);
+        self.settle(id, OutboxEntryState::Sent(cx.now), cx);
         self.supersede_copy(&entry, cx);
         // Keep `held_until`: this attempt may have started before the service requested a pause.
         if self.queues.queue(&to).failing_since.take().is_some() {
@@ -520,10 +531,10 @@ impl Delivery {
         entry.attempts += 1;
         entry.last_error.clone_from(&failure.text);
         let first_failed = *entry.first_failed_at.get_or_insert(now);
-        if matches!(entry.subject, RowSubject::Test(_)) {
+        if matches!(entry.subject, OutboxEntrySubject::Test(_)) {
             let id = entry.id;
             self.update(entry);
-            self.settle(id, RowState::Dead(failure.text), cx);
+            self.settle(id, OutboxEntryState::Dead(failure.text), cx);
             return;
         }
         let queue = self.queues.queue(&Destination::of(&entry));
@@ -533,7 +544,9 @@ impl Delivery {
         queue.held_until = queue.held_until.max(held_until);
         let last_try = match failure.kind {
             FailureKind::Permanent | FailureKind::Gone => now,
-            FailureKind::Doubtful => (first_failed + DOUBT).min(entry.created_at + EXPIRY),
+            FailureKind::ConfigError => {
+                (first_failed + CONFIG_ERROR_RETRY).min(entry.created_at + EXPIRY)
+            }
             FailureKind::Transient
             | FailureKind::ServerError
             | FailureKind::Unreachable
@@ -575,11 +588,11 @@ impl Delivery {
             | FailureKind::Rejected => {
                 format!("gave up after 24h: {}", failure.text)
             }
-            FailureKind::Doubtful | FailureKind::Permanent | FailureKind::Gone => failure.text,
+            FailureKind::ConfigError | FailureKind::Permanent | FailureKind::Gone => failure.text,
         };
         self.update(entry);
         self.copy(id, cx);
-        self.settle(id, RowState::Dead(reason), cx);
+        self.settle(id, OutboxEntryState::Dead(reason), cx);
         if to.recipient.is_none() {
             let error = self.queues.queue(&to).last_error.clone();
             self.queues
@@ -660,7 +673,7 @@ impl Delivery {
     }
 
     /// Gives an entry its final state and removes it from its queue.
-    fn settle(&mut self, id: u64, state: RowState, cx: &mut Context<'_>) {
+    fn settle(&mut self, id: u64, state: OutboxEntryState, cx: &mut Context<'_>) {
         let Some(Queued {
             mut entry, monitor, ..
         }) = self.entries.remove(&id)
@@ -676,7 +689,7 @@ impl Delivery {
         entry.state = state;
         self.advance_hold(&entry, cx.now);
         let subject = entry.subject.clone();
-        let delivered = matches!(entry.state, RowState::Sent(_));
+        let delivered = matches!(entry.state, OutboxEntryState::Sent(_));
         let is_copy = matches!(entry.purpose, Purpose::Fallback(_));
         let has_pending = self.queues.has_subject(&subject);
         // Per-recipient entries need not be retained, because the original entry covers them.
@@ -702,7 +715,7 @@ fn fresh_copy(entry: &OutboxEntry, key: String, cx: &mut Context<'_>) -> OutboxE
         key,
         attempts: 0,
         next_at: cx.now,
-        state: RowState::Pending,
+        state: OutboxEntryState::Pending,
         fallback: None,
         fell_back: false,
         first_failed_at: None,

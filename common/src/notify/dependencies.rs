@@ -19,9 +19,9 @@ use vigilmon_model::time::Time;
 
 use crate::decide::Constants;
 use crate::incident::{Confirmation, Dependencies, Hold, HoldPhase, Incident, ScheduledKind};
-use crate::notify::matching::{Case, silences};
+use crate::notify::matching::{MatchInput, silences};
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 
 pub mod coverage;
 mod grace;
@@ -163,7 +163,8 @@ pub fn is_unrelated(ancestor: &Incident, passed_at: Time, routing: &Routing, now
     let scoped_at = ancestor.last_scope_change().map(|it| ancestor.time_of(it));
     let relapsed_at = ancestor.up_spans.ended.last().map(|&(_, at)| at);
     passed_at >= scoped_at.max(relapsed_at).unwrap_or(ancestor.decided_at) + RELATED_WITHIN
-        && !silences(&Case::of(ancestor), routing, now).any(|it| it.silence.is_planned_downtime())
+        && !silences(&MatchInput::of(ancestor), routing, now)
+            .any(|it| it.silence.is_planned_downtime())
 }
 
 /// Brings the record of an open incident up to date. Call it before planning any notification of the
@@ -370,7 +371,7 @@ fn covers(hold: &Hold, channel: ChannelId, kind: Kind) -> bool {
 /// Whether replacing the incident's record with `record` ends or changes the hold on a waiting
 /// entry.
 #[must_use]
-pub fn affects_held_rows(incident: &Incident, record: &Dependencies) -> bool {
+pub fn affects_held_entries(incident: &Incident, record: &Dependencies) -> bool {
     waiting(incident).any(|(channel, kind)| {
         let before = holder(incident, channel, kind);
         before.is_some() && before != holder_in(record, channel, kind)
@@ -391,7 +392,7 @@ pub fn is_released_without(incident: &Incident, is_selected: impl Fn(MonitorId) 
 fn waiting(incident: &Incident) -> impl Iterator<Item = (ChannelId, Kind)> {
     incident
         .scheduled
-        .rows
+        .entries
         .iter()
         .map(|entry| match entry.kind {
             ScheduledKind::Held => (entry.channel, Kind::Opening),
@@ -405,7 +406,7 @@ fn waiting(incident: &Incident) -> impl Iterator<Item = (ChannelId, Kind)> {
 pub fn undelivered(incident: &Incident, entry: &OutboxEntry) -> Option<Dependencies> {
     let is_opening = match entry.purpose {
         Purpose::Notice | Purpose::Held | Purpose::Step => {
-            entry.subject == RowSubject::Incident(incident.id)
+            entry.subject == OutboxEntrySubject::Incident(incident.id)
                 && [incident.last_alert(), incident.last_failure()]
                     .iter()
                     .flatten()

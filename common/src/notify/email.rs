@@ -1,6 +1,6 @@
 //! Parses the recipient lists of email channels. The coordinator builds and sends the emails.
 
-use vigilmon_model::text::is_pasted;
+use vigilmon_model::text::is_paste_artifact;
 
 use super::channel::{Channel, ChannelKind};
 use crate::account::Email;
@@ -73,7 +73,7 @@ fn address(text: &str) -> &str {
         Some(_) | None => text,
     };
     // In `"a b"@example.com`, the quotes are part of the address.
-    let bare = text.trim_matches(is_pasted);
+    let bare = text.trim_matches(is_paste_artifact);
     if bare.contains('"') { text } else { bare }
 }
 

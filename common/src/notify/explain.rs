@@ -18,7 +18,8 @@ use crate::incident::{Incident, Scope};
 use crate::incoming::{Alert, Request};
 use crate::notify::channel::{Route, event};
 use crate::notify::matching::{
-    About, Case, Mismatch, SelectionRule, asks_for, joined, mismatches, picks,
+    MatchInput, MatchSubject, Mismatch, SelectionRule, includes_event, joined, mismatches,
+    select_channels,
 };
 use crate::notify::routing::Routing;
 use crate::notify::{steps, warnings};
@@ -31,9 +32,9 @@ pub struct Explanation {
     /// The route event name of the warning. `None` for incidents.
     pub warning: Option<&'static str>,
     /// The notified channels: immediate ones first, then escalations by delay.
-    pub heard: Vec<SelectedChannel>,
+    pub selected: Vec<SelectedChannel>,
     /// The routes that do not match, sorted by name.
-    pub passed: Vec<Passed>,
+    pub passed: Vec<UnmatchedRoute>,
 }
 
 impl Explanation {
@@ -45,7 +46,7 @@ impl Explanation {
         channels: &BTreeSet<ChannelId>,
         escalation: &BTreeSet<ChannelId>,
     ) -> Vec<ChannelId> {
-        let held = self.heard.iter().filter(|notified| {
+        let held = self.selected.iter().filter(|notified| {
             channels.contains(&notified.channel)
                 || (notified.after.is_some() && escalation.contains(&notified.channel))
         });
@@ -60,14 +61,14 @@ pub struct SelectedChannel {
     /// The escalation delay. `None` if the channel is notified immediately.
     pub after: Option<Duration>,
     /// The rules that select the channel.
-    pub by: Vec<By>,
+    pub by: Vec<SelectedBy>,
     /// The event filter of the rules. Empty means all.
     pub events: Vec<String>,
 }
 
 /// The rule that selects a channel.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum By {
+pub enum SelectedBy {
     Route(RouteId),
     /// An escalation step of a route, numbered from 1.
     Step(RouteId, usize),
@@ -81,15 +82,15 @@ pub enum By {
 
 /// A route that does not match.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Passed {
+pub struct UnmatchedRoute {
     pub route: RouteId,
     /// One entry for each failed matcher.
-    pub because: Vec<Because>,
+    pub mismatches: Vec<MismatchReason>,
 }
 
 /// The reason why a route does not match.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Because {
+pub struct MismatchReason {
     /// The name of the matcher's flag.
     pub matcher: &'static str,
     /// The expected and actual values.
@@ -103,14 +104,14 @@ pub fn explain(monitor: &Monitor, routing: &Routing) -> Vec<Explanation> {
     if monitor.spec.has_regional_incidents() {
         scopes.push((Scope::Regional, monitor.spec.severity.lower()));
     }
-    let about = About::Monitor {
+    let about = MatchSubject::Monitor {
         name: monitor.spec.name.as_str(),
         labels: &monitor.spec.labels,
     };
-    let cases = scopes.into_iter().map(|(scope, severity)| Case {
+    let cases = scopes.into_iter().map(|(scope, severity)| MatchInput {
         severity,
         scope,
-        about,
+        subject: about,
         warning: None,
     });
     let of = |case| of_case(&case, &monitor.spec.notify, routing);
@@ -131,9 +132,9 @@ pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation
         .has_expiry_warnings()
         .then(|| warnings::expiry_event(is_domain));
     let of = |word| {
-        let case = Case {
+        let case = MatchInput {
             warning: Some(word),
-            ..Case::outage(&spec.name, &spec.labels, spec.severity.lower())
+            ..MatchInput::outage(&spec.name, &spec.labels, spec.severity.lower())
         };
         let mut explanation = of_case(&case, &spec.notify, routing);
         for mut notified in immediate_channels(
@@ -142,10 +143,10 @@ pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation
         ) {
             explanation
                 .passed
-                .retain(|it| !notified.by.contains(&By::Route(it.route)));
+                .retain(|it| !notified.by.contains(&SelectedBy::Route(it.route)));
             if !routing.expand(&spec.notify).contains(&notified.channel) {
                 add_rotations(&mut notified, &[], routing);
-                explanation.heard.push(SelectedChannel {
+                explanation.selected.push(SelectedChannel {
                     events: Vec::new(),
                     ..notified
                 });
@@ -169,7 +170,7 @@ fn can_fail_intermittently(spec: &MonitorSpec) -> bool {
 #[must_use]
 pub fn explain_heartbeat(heartbeat: &Heartbeat, routing: &Routing) -> Vec<Explanation> {
     let spec = &heartbeat.spec;
-    let case = Case::outage(&spec.name, &spec.labels, spec.severity);
+    let case = MatchInput::outage(&spec.name, &spec.labels, spec.severity);
     vec![of_case(&case, &spec.notify, routing)]
 }
 
@@ -181,7 +182,7 @@ pub fn explain_alert(labels: &BTreeMap<String, String>, routing: &Routing) -> (A
     let alert = request.and_then(|mut it| it.alerts.pop());
     let alert = alert.expect("the request has one alert");
     let explanation = of_case(
-        &Case::alert(&alert.facts.labels, alert.severity),
+        &MatchInput::alert(&alert.details.labels, alert.severity),
         &[],
         routing,
     );
@@ -195,11 +196,11 @@ pub fn explain_incident(
     notify: &[ChannelId],
     routing: &Routing,
 ) -> Explanation {
-    of_case(&Case::of(incident), notify, routing)
+    of_case(&MatchInput::of(incident), notify, routing)
 }
 
-fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanation {
-    let mut notified = immediate_channels(picks(case, notify, routing), routing);
+fn of_case(case: &MatchInput<'_>, notify: &[ChannelId], routing: &Routing) -> Explanation {
+    let mut notified = immediate_channels(select_channels(case, notify, routing), routing);
     if case.warning.is_none() {
         notified.extend(escalation_channels(case, &notified, routing));
     }
@@ -209,12 +210,12 @@ fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanat
     let mut routes: Vec<&Route> = routing.routes.values().collect();
     routes.sort_by(|a, b| a.name.cmp(&b.name));
     let unmatched = routes.into_iter().filter_map(|route| {
-        let because: Vec<Because> = mismatches(route, case)
+        let mismatches: Vec<MismatchReason> = mismatches(route, case)
             .map(|mismatch| describe_mismatch(route, case, mismatch))
             .collect();
-        (!because.is_empty()).then_some(Passed {
+        (!mismatches.is_empty()).then_some(UnmatchedRoute {
             route: route.id,
-            because,
+            mismatches,
         })
     });
     Explanation {
@@ -222,7 +223,7 @@ fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanat
         severity: case.severity,
         warning: case.warning,
         passed: unmatched.collect(),
-        heard: notified,
+        selected: notified,
     }
 }
 
@@ -231,34 +232,36 @@ fn add_rotations(selected: &mut SelectedChannel, notify: &[ChannelId], routing: 
     if !routing.is_on_duty(selected.channel) {
         return;
     }
-    let listed = |by: &By| match *by {
-        By::Route(id) => Some(routing.routes.get(&id)?.to.clone()),
-        By::Step(id, number) => {
+    let listed = |by: &SelectedBy| match *by {
+        SelectedBy::Route(id) => Some(routing.routes.get(&id)?.to.clone()),
+        SelectedBy::Step(id, number) => {
             let step = routing.routes.get(&id)?.then.get(number.checked_sub(1)?)?;
             Some(step.to.clone())
         }
-        By::Notify => Some(notify.to_vec()),
-        By::Default => Some(routing.rotations().map(|(id, _)| id).collect()),
-        By::Rotation(_) => None,
+        SelectedBy::Notify => Some(notify.to_vec()),
+        SelectedBy::Default => Some(routing.rotations().map(|(id, _)| id).collect()),
+        SelectedBy::Rotation(_) => None,
     };
     let listed: Vec<ChannelId> = selected.by.iter().filter_map(listed).flatten().collect();
     let rotations = BTreeSet::from_iter(routing.rotations_with(&listed, selected.channel));
-    selected.by.extend(rotations.into_iter().map(By::Rotation));
+    selected
+        .by
+        .extend(rotations.into_iter().map(SelectedBy::Rotation));
 }
 
 fn immediate_channels(
-    picks: Vec<(ChannelId, SelectionRule<'_>)>,
+    selections: Vec<(ChannelId, SelectionRule<'_>)>,
     routing: &Routing,
 ) -> Vec<SelectedChannel> {
     let mut notified: Vec<SelectedChannel> = Vec::new();
-    for (channel, rule) in picks {
+    for (channel, rule) in selections {
         if !routing.channels.contains_key(&channel) {
             continue;
         }
         let by = match rule {
-            SelectionRule::Route(route) => By::Route(route.id),
-            SelectionRule::Notify => By::Notify,
-            SelectionRule::Default => By::Default,
+            SelectionRule::Route(route) => SelectedBy::Route(route.id),
+            SelectionRule::Notify => SelectedBy::Notify,
+            SelectionRule::Default => SelectedBy::Default,
         };
         match notified.iter_mut().find(|h| h.channel == channel) {
             Some(known) => {
@@ -277,7 +280,7 @@ fn immediate_channels(
 }
 
 fn escalation_channels(
-    case: &Case<'_>,
+    case: &MatchInput<'_>,
     immediate: &[SelectedChannel],
     routing: &Routing,
 ) -> Vec<SelectedChannel> {
@@ -285,13 +288,13 @@ fn escalation_channels(
         let mut notified = immediate.iter().filter(|h| h.channel == channel);
         notified.any(|h| notifies_before_resolution(&h.events))
     };
-    let merged = steps::wanted(case, routing, is_notified);
+    let merged = steps::earliest(case, routing, is_notified);
     let mut later: Vec<SelectedChannel> = merged
         .into_iter()
         .map(|(channel, merged)| SelectedChannel {
             channel,
             after: Some(merged.first.after),
-            by: vec![By::Step(merged.first.route.id, merged.first.number)],
+            by: vec![SelectedBy::Step(merged.first.route.id, merged.first.number)],
             events: merged.events,
         })
         .collect();
@@ -302,10 +305,14 @@ fn escalation_channels(
 /// Whether this event filter notifies a channel before the resolution. Escalation skips such
 /// channels.
 fn notifies_before_resolution(events: &[String]) -> bool {
-    asks_for(events, event::OPENED) || asks_for(events, event::UPDATED)
+    includes_event(events, event::OPENED) || includes_event(events, event::UPDATED)
 }
 
-fn describe_mismatch(route: &Route, case: &Case<'_>, mismatch: Mismatch<'_>) -> Because {
+fn describe_mismatch(
+    route: &Route,
+    case: &MatchInput<'_>,
+    mismatch: Mismatch<'_>,
+) -> MismatchReason {
     let (matcher, text) = match mismatch {
         Mismatch::Event => {
             let is_system = route.events.iter().all(|word| word == event::SYSTEM);
@@ -333,20 +340,20 @@ fn describe_mismatch(route: &Route, case: &Case<'_>, mismatch: Mismatch<'_>) -> 
         Mismatch::Monitor => ("monitor", format!("matches only {}", list(&route.monitors))),
         Mismatch::Label(required) => {
             let key = &required.key;
-            let has = match case.about {
-                About::Monitor { name, labels } => {
+            let has = match case.subject {
+                MatchSubject::Monitor { name, labels } => {
                     let noun = if name.is_empty() { "alert" } else { "monitor" };
                     match labels.get(key) {
                         Some(value) => format!("the {noun} has {}", Matcher::equal(key, value)),
                         None => format!("the {noun} has no {key} label"),
                     }
                 }
-                About::System => "system incidents have no labels".to_owned(),
+                MatchSubject::System => "system incidents have no labels".to_owned(),
             };
             ("label", format!("requires {required}, but {has}"))
         }
     };
-    Because { matcher, text }
+    MismatchReason { matcher, text }
 }
 
 fn list<T: ToString>(of: &[T]) -> String {

@@ -1,4 +1,4 @@
-//! Finds channels, warnings and system incidents that no route covers. [`super::unheard`] does the
+//! Finds channels, warnings and system incidents that no route covers. [`super::unrouted`] does the
 //! same for outages.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,10 +11,10 @@ use vigilmon_model::time::Time;
 
 use crate::heartbeat::Heartbeat;
 use crate::notify::channel::{Channel, ChannelKind, Route, event};
-use crate::notify::matching::{Case, SelectionRule, asks_for, picks};
+use crate::notify::matching::{MatchInput, SelectionRule, includes_event, select_channels};
 use crate::notify::routing::Routing;
 use crate::notify::routing_cache::RoutingCache;
-use crate::notify::unheard::{Watched, is_routed};
+use crate::notify::unrouted::{Watched, is_routed};
 use crate::notify::warnings::{expiry_event, outage_routes};
 use crate::rotation::Overrides;
 
@@ -130,12 +130,12 @@ impl Gaps {
 
 /// Whether a monitor's warnings of this event reach a channel.
 fn is_warned(monitor: &Watched<'_>, event: &'static str, cache: &mut RoutingCache<'_>) -> bool {
-    let case = Case {
+    let case = MatchInput {
         warning: Some(event),
-        ..Case::outage(monitor.name, monitor.labels, monitor.severity.lower())
+        ..MatchInput::outage(monitor.name, monitor.labels, monitor.severity.lower())
     };
     cache.get(monitor, event, |routing| {
-        !picks(&case, monitor.notify, routing).is_empty()
+        !select_channels(&case, monitor.notify, routing).is_empty()
             || !outage_routes(&case, monitor.severity, routing).is_empty()
     })
 }
@@ -176,8 +176,8 @@ fn unused_channels<'a>(
 /// Whether a route gives the system incidents of this severity a recipient.
 #[must_use]
 pub fn is_system_routed(severity: Severity, routing: &Routing) -> bool {
-    let mut picks = picks(&Case::system(severity), &[], routing).into_iter();
-    picks.any(|(_, rule)| matches!(rule, SelectionRule::Route(_)))
+    let mut selections = select_channels(&MatchInput::system(severity), &[], routing).into_iter();
+    selections.any(|(_, rule)| matches!(rule, SelectionRule::Route(_)))
 }
 
 /// Whether several default channels receive system incidents of any severity, although a `notify` list or a
@@ -210,7 +210,9 @@ pub fn filtered_webhooks_warning(
     route: &Route,
     channels: &BTreeMap<ChannelId, Channel>,
 ) -> Option<String> {
-    if !asks_for(&route.events, event::OPENED) || asks_for(&route.events, event::UPDATED) {
+    if !includes_event(&route.events, event::OPENED)
+        || includes_event(&route.events, event::UPDATED)
+    {
         return None;
     }
     let steps = route.then.iter().flat_map(|step| &step.to);

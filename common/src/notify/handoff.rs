@@ -19,9 +19,9 @@ use crate::incident::{
     Incident, IncidentStatus, ScheduledKind, Subject, Transition, TransitionKind,
 };
 use crate::notify::body::Body;
-use crate::notify::matching::{Case, StepPick, joined, steps as matching_steps};
+use crate::notify::matching::{MatchInput, SelectedStep, joined, steps as matching_steps};
+use crate::notify::outbox::{OutboxEntry, Purpose};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose};
 use crate::notify::system::held_opening;
 use crate::notify::{plan, reminders, reroute, steps};
 
@@ -84,7 +84,7 @@ pub(super) fn record_step(
     if !routing.is_on_duty(channel) {
         return;
     }
-    let fired: Vec<ChannelId> = matching_steps(&Case::of(incident), routing)
+    let fired: Vec<ChannelId> = matching_steps(&MatchInput::of(incident), routing)
         .filter(|step| step.channel == channel)
         .filter(|step| {
             steps::starts_in_future(incident, now)
@@ -104,7 +104,7 @@ pub(super) fn escalated(
     if incident.scheduled.handoffs.escalated.is_empty() {
         return channels;
     }
-    for step in matching_steps(&Case::of(incident), routing) {
+    for step in matching_steps(&MatchInput::of(incident), routing) {
         if has_fired(incident, &step, routing) && !routing.is_own_failure(incident, step.channel) {
             let events: &[String] = match incident.subject {
                 Subject::Monitor(_) => &step.route.events,
@@ -120,7 +120,7 @@ pub(super) fn escalated(
 }
 
 /// Whether a step has notified a rotation in which its channel is now on duty.
-pub(super) fn has_fired(incident: &Incident, step: &StepPick<'_>, routing: &Routing) -> bool {
+pub(super) fn has_fired(incident: &Incident, step: &SelectedStep<'_>, routing: &Routing) -> bool {
     let fired = &incident.scheduled.handoffs.escalated;
     !fired.is_empty()
         && rotations_of(step, routing)
@@ -129,7 +129,7 @@ pub(super) fn has_fired(incident: &Incident, step: &StepPick<'_>, routing: &Rout
 }
 
 /// The rotations through which a step selects its channel.
-pub(super) fn rotations_of(step: &StepPick<'_>, routing: &Routing) -> Vec<ChannelId> {
+pub(super) fn rotations_of(step: &SelectedStep<'_>, routing: &Routing) -> Vec<ChannelId> {
     let listed = step.route.then.get(step.number.saturating_sub(1));
     listed.map_or_else(Vec::new, |it| routing.rotations_with(&it.to, step.channel))
 }
@@ -146,12 +146,12 @@ pub(super) fn returns(
     if !selected.iter().any(|it| routing.is_on_duty(*it)) {
         return Vec::new();
     }
-    let notified = incident.told.iter().filter(|it| it.opened);
+    let notified = incident.notified.iter().filter(|it| it.opened);
     let notified: BTreeSet<ChannelId> = notified.map(|it| it.channel).collect();
     // A member who leaves with a held or canceled opening gets a new one in the next shift.
     let scheduled = &mut *incident.scheduled;
     let handoffs = &mut scheduled.handoffs;
-    scheduled.rows.retain(|row| {
+    scheduled.entries.retain(|row| {
         let is_member =
             handoffs.returning.contains(&row.channel) || routing.on_call.is_off_duty(row.channel);
         let is_needed = selected.contains(&row.channel) || notified.contains(&row.channel);
@@ -189,7 +189,7 @@ fn skipped_page(
     now: Time,
     ids: &mut dyn FnMut() -> u64,
 ) -> Option<OutboxEntry> {
-    let notified = incident.told.iter().find(|it| it.channel == channel)?;
+    let notified = incident.notified.iter().find(|it| it.channel == channel)?;
     let mut transitions = incident.transitions.iter();
     let last = transitions.rfind(|it| it.kind != TransitionKind::Commented)?;
     if !last.pages_again() || !plan::receives_update(notified, last, routing) {

@@ -19,9 +19,9 @@ use vigilmon_model::time::Time;
 pub use crate::decide::Checks;
 use crate::incident::{Dependencies, Incident, IncidentStatus};
 use crate::notify::dependencies::{self, Holder, Kind};
-use crate::notify::matching::{Case, Silenced, silenced};
+use crate::notify::matching::{MatchInput, Silenced, silenced};
+use crate::notify::outbox::{OutboxEntry, Purpose};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose};
 use crate::notify::silenced::postpone;
 
 /// A held entry is evaluated as soon as its reason changes. This interval is only a safeguard.
@@ -47,7 +47,7 @@ pub enum Reason<'a> {
 /// Returns why a notification of this kind to this channel is held, or `None` if it is sent.
 #[must_use]
 pub fn reason<'a>(
-    case: &Case<'_>,
+    case: &MatchInput<'_>,
     (channel, kind): (ChannelId, Kind),
     dependencies: &'a Dependencies,
     checks: Checks,
@@ -76,7 +76,7 @@ pub(super) fn while_failing<'a>(
 ) -> Option<Reason<'a>> {
     let dependencies = &incident.scheduled.dependencies;
     reason(
-        &Case::of(incident),
+        &MatchInput::of(incident),
         to,
         dependencies,
         Checks::Failing,
@@ -106,7 +106,7 @@ pub fn await_checks(
     if checks == Checks::Failing || incident.status != IncidentStatus::Open {
         return None;
     }
-    let (case, dependencies) = (Case::of(incident), &incident.scheduled.dependencies);
+    let (case, dependencies) = (MatchInput::of(incident), &incident.scheduled.dependencies);
     let reason = reason(
         &case,
         (entry.channel, kind),

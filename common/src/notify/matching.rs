@@ -29,16 +29,16 @@ use crate::silence::Silence;
 
 /// The attributes that routes and silences match, for a real or hypothetical incident or warning.
 #[derive(Clone, Copy, Debug)]
-pub struct Case<'a> {
+pub struct MatchInput<'a> {
     pub severity: Severity,
     pub scope: Scope,
-    pub about: About<'a>,
+    pub subject: MatchSubject<'a>,
     /// The route event name of the warning. `None` for an incident.
     pub warning: Option<&'static str>,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub enum About<'a> {
+pub enum MatchSubject<'a> {
     /// A monitor or heartbeat, or an incoming alert if the name is empty.
     Monitor {
         name: &'a str,
@@ -48,7 +48,7 @@ pub enum About<'a> {
     System,
 }
 
-impl<'a> Case<'a> {
+impl<'a> MatchInput<'a> {
     /// A global incident of a monitor or heartbeat.
     #[must_use]
     pub fn outage(
@@ -60,7 +60,7 @@ impl<'a> Case<'a> {
         Self {
             severity,
             scope: Scope::Global,
-            about: About::Monitor { name, labels },
+            subject: MatchSubject::Monitor { name, labels },
             warning: None,
         }
     }
@@ -71,7 +71,7 @@ impl<'a> Case<'a> {
         Self {
             severity,
             scope: Scope::Global,
-            about: About::Monitor { name: "", labels },
+            subject: MatchSubject::Monitor { name: "", labels },
             warning: None,
         }
     }
@@ -81,7 +81,7 @@ impl<'a> Case<'a> {
         Self {
             severity,
             scope: Scope::System,
-            about: About::System,
+            subject: MatchSubject::System,
             warning: None,
         }
     }
@@ -90,7 +90,7 @@ impl<'a> Case<'a> {
     #[must_use]
     pub const fn of(incident: &'a Incident) -> Self {
         let about = match &incident.subject {
-            Subject::Monitor(facts) => About::Monitor {
+            Subject::Monitor(facts) => MatchSubject::Monitor {
                 // A route or silence that lists a monitor must not match an alert of that name.
                 name: if facts.is_incoming() {
                     ""
@@ -99,12 +99,12 @@ impl<'a> Case<'a> {
                 },
                 labels: &facts.labels,
             },
-            Subject::System(_) => About::System,
+            Subject::System(_) => MatchSubject::System,
         };
         Self {
             severity: incident.severity,
             scope: incident.scope,
-            about,
+            subject: about,
             warning: None,
         }
     }
@@ -143,7 +143,7 @@ impl<'a> SelectionRule<'a> {
 
 /// One channel of an escalation step of a matching route.
 #[derive(Clone, Copy, Debug)]
-pub struct StepPick<'a> {
+pub struct SelectedStep<'a> {
     pub channel: ChannelId,
     /// The delay after the incident opened or became global.
     pub after: Duration,
@@ -153,22 +153,27 @@ pub struct StepPick<'a> {
 }
 
 /// The failed matchers of a route, evaluated lazily with the labels last. Empty if the route matches.
-pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> impl Iterator<Item = Mismatch<'a>> {
+pub fn mismatches<'a>(
+    route: &'a Route,
+    case: &MatchInput<'_>,
+) -> impl Iterator<Item = Mismatch<'a>> {
     let names_system = route.events.iter().any(|e| e == event::SYSTEM);
     let fits = match case.warning {
-        Some(word) => asks_for(&route.events, word),
+        Some(word) => includes_event(&route.events, word),
         None => event::OF_INCIDENTS
             .iter()
-            .any(|word| asks_for(&route.events, word)),
+            .any(|word| includes_event(&route.events, word)),
     };
-    let (event_fits, scope_fits) = match case.about {
-        About::System => (names_system, true),
-        About::Monitor { .. } if route.scopes.is_empty() => (fits, case.scope == Scope::Global),
-        About::Monitor { .. } => (fits, route.scopes.contains(&case.scope)),
+    let (event_fits, scope_fits) = match case.subject {
+        MatchSubject::System => (names_system, true),
+        MatchSubject::Monitor { .. } if route.scopes.is_empty() => {
+            (fits, case.scope == Scope::Global)
+        }
+        MatchSubject::Monitor { .. } => (fits, route.scopes.contains(&case.scope)),
     };
-    let labels = match case.about {
-        About::Monitor { labels, .. } => Some(labels),
-        About::System => None,
+    let labels = match case.subject {
+        MatchSubject::Monitor { labels, .. } => Some(labels),
+        MatchSubject::System => None,
     };
     let conditions = route.labels.conditions().iter();
     let failed = conditions.filter(move |it| !labels.is_some_and(|labels| it.holds_for(labels)));
@@ -184,13 +189,13 @@ pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> impl Iterator<Item =
 pub(super) fn shared_mismatches<'a>(
     severity: &[Severity],
     monitors: &[Name],
-    case: &Case<'_>,
+    case: &MatchInput<'_>,
 ) -> impl Iterator<Item = Mismatch<'a>> + use<'a> {
     let severity_matches = severity.is_empty() || severity.contains(&case.severity);
     let monitor_matches = monitors.is_empty()
-        || match case.about {
-            About::Monitor { name, .. } => monitors.iter().any(|m| m.as_str() == name),
-            About::System => false,
+        || match case.subject {
+            MatchSubject::Monitor { name, .. } => monitors.iter().any(|m| m.as_str() == name),
+            MatchSubject::System => false,
         };
     let severity = (!severity_matches).then_some(Mismatch::Severity);
     severity
@@ -209,7 +214,7 @@ pub struct Silenced<'a> {
 /// The matching silences that are active at `at`, for any channel. System incidents are never
 /// silenced.
 pub fn silences<'a>(
-    case: &Case<'_>,
+    case: &MatchInput<'_>,
     routing: &'a Routing,
     at: Time,
 ) -> impl Iterator<Item = Silenced<'a>> {
@@ -229,7 +234,7 @@ pub fn silences<'a>(
 /// all channels.
 #[must_use]
 pub fn silenced<'a>(
-    case: &Case<'_>,
+    case: &MatchInput<'_>,
     channel: Option<ChannelId>,
     routing: &'a Routing,
     at: Time,
@@ -253,7 +258,7 @@ pub fn concerns(
 ) -> bool {
     [severity, severity.lower()]
         .into_iter()
-        .any(|severity| silence_matches(silence, &Case::outage(name, labels, severity)))
+        .any(|severity| silence_matches(silence, &MatchInput::outage(name, labels, severity)))
 }
 
 impl Routing {
@@ -275,8 +280,8 @@ impl Routing {
 }
 
 #[must_use]
-pub fn silence_matches(silence: &Silence, case: &Case<'_>) -> bool {
-    matches!(case.about, About::Monitor { labels, .. } if has_labels(labels, &silence.labels))
+pub fn silence_matches(silence: &Silence, case: &MatchInput<'_>) -> bool {
+    matches!(case.subject, MatchSubject::Monitor { labels, .. } if has_labels(labels, &silence.labels))
         && shared_mismatches(&silence.severity, &silence.monitors, case)
             .next()
             .is_none()
@@ -284,7 +289,7 @@ pub fn silence_matches(silence: &Silence, case: &Case<'_>) -> bool {
 
 /// The shortest reminder delay among the matching routes that notify or escalate to a channel.
 pub(super) fn reminds_after(
-    case: &Case<'_>,
+    case: &MatchInput<'_>,
     channel: ChannelId,
     routing: &Routing,
 ) -> Option<Duration> {
@@ -297,8 +302,8 @@ pub(super) fn reminds_after(
 /// The channels to notify immediately, once for each rule that selects them. `notify` is the
 /// monitor's own list.
 #[must_use]
-pub fn picks<'a>(
-    case: &Case<'_>,
+pub fn select_channels<'a>(
+    case: &MatchInput<'_>,
     notify: &[ChannelId],
     routing: &'a Routing,
 ) -> Vec<(ChannelId, SelectionRule<'a>)> {
@@ -307,45 +312,47 @@ pub fn picks<'a>(
         to.map(move |channel| (channel, SelectionRule::Route(route)))
     });
     let is_accepted = |(channel, _): &(ChannelId, _)| routing.accepts(*channel, case);
-    let mut picks: Vec<_> = by_route.filter(is_accepted).collect();
+    let mut selections: Vec<_> = by_route.filter(is_accepted).collect();
     let everybody = || {
         let all = routing.default_recipients(case);
         all.map(|channel| (channel, SelectionRule::Default))
     };
-    match case.about {
-        About::System => {
-            if picks.is_empty() {
-                picks.extend(everybody());
+    match case.subject {
+        MatchSubject::System => {
+            if selections.is_empty() {
+                selections.extend(everybody());
             }
         }
-        About::Monitor { .. } if case.scope != Scope::Global => {}
-        About::Monitor { .. } if routing.routes.is_empty() && notify.is_empty() => {
-            picks.extend(everybody());
+        MatchSubject::Monitor { .. } if case.scope != Scope::Global => {}
+        MatchSubject::Monitor { .. } if routing.routes.is_empty() && notify.is_empty() => {
+            selections.extend(everybody());
         }
-        About::Monitor { .. } => {
+        MatchSubject::Monitor { .. } => {
             let own = routing.expand(notify).into_iter();
             let own = own.map(|channel| (channel, SelectionRule::Notify));
-            picks.extend(own.filter(is_accepted));
+            selections.extend(own.filter(is_accepted));
         }
     }
-    picks
+    selections
 }
 
 /// The escalation steps of all matching routes, except routes that exclude the opening event.
 pub fn steps<'a>(
-    case: &Case<'_>,
+    case: &MatchInput<'_>,
     routing: &'a Routing,
-) -> impl Iterator<Item = StepPick<'a>> + use<'a> {
-    let opening_event = match case.about {
-        About::Monitor { .. } => event::OPENED,
-        About::System => event::SYSTEM,
+) -> impl Iterator<Item = SelectedStep<'a>> + use<'a> {
+    let opening_event = match case.subject {
+        MatchSubject::Monitor { .. } => event::OPENED,
+        MatchSubject::System => event::SYSTEM,
     };
-    let mut picks = Vec::new();
-    for route in matching_routes(case, routing).filter(|it| asks_for(&it.events, opening_event)) {
+    let mut selections = Vec::new();
+    for route in
+        matching_routes(case, routing).filter(|it| includes_event(&it.events, opening_event))
+    {
         for (number, step) in (1..).zip(&route.then) {
             let to = routing.expand(&step.to).into_iter();
             let to = to.filter(|channel| routing.accepts(*channel, case));
-            picks.extend(to.map(|channel| StepPick {
+            selections.extend(to.map(|channel| SelectedStep {
                 channel,
                 after: step.after,
                 number,
@@ -353,17 +360,20 @@ pub fn steps<'a>(
             }));
         }
     }
-    picks.into_iter()
+    selections.into_iter()
 }
 
-fn matching_routes<'a>(case: &Case<'_>, routing: &'a Routing) -> impl Iterator<Item = &'a Route> {
+fn matching_routes<'a>(
+    case: &MatchInput<'_>,
+    routing: &'a Routing,
+) -> impl Iterator<Item = &'a Route> {
     let routes = routing.routes.values();
     routes.filter(|route| mismatches(route, case).next().is_none())
 }
 
 /// Whether an event filter includes `event`. An empty filter includes everything.
 #[must_use]
-pub fn asks_for(events: &[String], event: &str) -> bool {
+pub fn includes_event(events: &[String], event: &str) -> bool {
     events.is_empty() || events.iter().any(|e| e == event)
 }
 
@@ -381,13 +391,15 @@ pub fn joined(one: &[String], other: &[String]) -> Vec<String> {
 /// `opened` does not gain it, because the opening would arrive out of order.
 pub(super) fn extended_events(notified: &NotifiedChannel, events: &[String]) -> Vec<String> {
     let both = joined(&notified.events, events);
-    let follows =
-        asks_for(&notified.events, event::UPDATED) && !asks_for(&notified.events, event::OPENED);
-    if !follows || !asks_for(&both, event::OPENED) {
+    let follows = includes_event(&notified.events, event::UPDATED)
+        && !includes_event(&notified.events, event::OPENED);
+    if !follows || !includes_event(&both, event::OPENED) {
         return both;
     }
     let later = [event::UPDATED, event::RESOLVED];
-    let kept = later.into_iter().filter(|event| asks_for(&both, event));
+    let kept = later
+        .into_iter()
+        .filter(|event| includes_event(&both, event));
     kept.map(str::to_owned).collect()
 }
 

@@ -12,10 +12,10 @@ use vigilmon_model::duration;
 use vigilmon_model::monitor::{Severity, display_target};
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::ReasonCode;
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::time::Time;
 
-use crate::fleet::unjudged::outages;
+use crate::fleet::unevaluated::outages;
 use crate::notify::body::{Body, Data, IncidentPart, RegionsPart, SystemPart, TransitionPart};
 use crate::notify::zone::Zone;
 
@@ -150,7 +150,7 @@ impl Message {
         }
         if let Some(count) = dependents(data) {
             let verb = if count == 1 { "depends" } else { "depend" };
-            let monitors = counted(count, "monitor");
+            let monitors = pluralize(count, "monitor");
             message.add_fact("Dependents", format!("{monitors} {verb} on this one"));
         }
         if let Some(step) = &data.step {

@@ -37,9 +37,11 @@ use crate::notify::body::Body;
 use crate::notify::channel::{ChannelKind, event};
 use crate::notify::dependencies::Kind;
 use crate::notify::hold::{self, Reason};
-use crate::notify::matching::{Case, SelectionRule, asks_for, extended_events, joined, picks};
+use crate::notify::matching::{
+    MatchInput, SelectionRule, extended_events, includes_event, joined, select_channels,
+};
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::{audience, matching, reminders, reroute, silenced, steps};
 
 mod outage;
@@ -74,14 +76,14 @@ pub fn plan(
     let reports_failure = is_alert || pages_again(incident);
     // An alert or the resolution cancels the waiting entries.
     if is_alert || !incident.is_open() {
-        incident.scheduled.rows.clear();
+        incident.scheduled.entries.clear();
         incident.scheduled.handoffs.returning.clear();
     }
-    let notified_before = incident.told.clone();
+    let notified_before = incident.notified.clone();
     add_selected_channels(incident, is_alert, notify, routing);
     let mut messages: Vec<(ChannelId, &'static str)> = Vec::new();
     let is_system = matches!(incident.subject, Subject::System(_));
-    for notified in &mut incident.told {
+    for notified in &mut incident.notified {
         let known = routing.is_recipient(notified.channel);
         let Some(event) =
             event_for(&last, is_alert, notified, is_system, routing).filter(|_| known)
@@ -102,7 +104,7 @@ pub fn plan(
     let entry = |(channel, event): (ChannelId, &str)| {
         let body = Body::of_incident(event, incident, &routing.public_url)?;
         let mut entry = new_entry(
-            RowSubject::Incident(incident.id),
+            OutboxEntrySubject::Incident(incident.id),
             (routing.epoch, incident.seq()),
             channel,
             &body,
@@ -129,12 +131,12 @@ pub fn plan(
         if entry.is_waiting() && entry.event == "incident.opened" {
             // The channel has not been notified after all.
             incident
-                .told
+                .notified
                 .retain(|notified| notified.channel != entry.channel);
             let before = notified_before
                 .iter()
                 .find(|notified| notified.channel == entry.channel);
-            incident.told.extend(before.cloned());
+            incident.notified.extend(before.cloned());
         }
     }
     // A held entry replaces the escalation step and the reminder of its channel.
@@ -148,7 +150,7 @@ pub fn plan(
         false => Vec::new(),
     };
     // A channel also lacks its reminder if a recovery canceled its held alert.
-    let notified = incident.told.iter().filter(|it| {
+    let notified = incident.notified.iter().filter(|it| {
         reports_failure && it.opened && incident.scheduled.find(it.channel, true).is_none()
     });
     later.extend(
@@ -182,7 +184,7 @@ fn add_fallback_channels(
     }
     let is_system = matches!(incident.subject, Subject::System(_));
     for &(channel, primary) in &incident.scheduled.handoffs.copies {
-        let of_primary = incident.told.iter().find(|it| it.channel == primary);
+        let of_primary = incident.notified.iter().find(|it| it.channel == primary);
         let events = of_primary.map(|it| it.events.clone()).unwrap_or_default();
         let notified = NotifiedChannel {
             channel,
@@ -213,7 +215,7 @@ fn apply_holds(
         TransitionKind::Acknowledged | TransitionKind::Resolved
     );
     let silence_at =
-        |channel, at| matching::silenced(&Case::of(incident), Some(channel), routing, at);
+        |channel, at| matching::silenced(&MatchInput::of(incident), Some(channel), routing, at);
     // A channel that may know of the incident, even from a copy or an update, receives the
     // acknowledgment and the resolution despite a silence.
     let may_know = |channel| {
@@ -263,7 +265,7 @@ fn skip_off_duty(
     if !routing.has_rotations() {
         return;
     }
-    let (mut selected, case) = (routing.expand(notify), Case::of(incident));
+    let (mut selected, case) = (routing.expand(notify), MatchInput::of(incident));
     selected.extend(selected_channels(incident, notify, routing).into_keys());
     selected.extend(matching::steps(&case, routing).map(|step| step.channel));
     let paged: BTreeSet<ChannelId> = messages
@@ -286,14 +288,14 @@ fn skip_off_duty(
 
 /// The outbox entry for a `channel test`. `nonce` identifies the test.
 #[must_use]
-pub fn test_row(channel: ChannelId, nonce: &str, id: u64, now: Time) -> OutboxEntry {
-    let subject = RowSubject::Test(nonce.to_owned());
+pub fn channel_test_entry(channel: ChannelId, nonce: &str, id: u64, now: Time) -> OutboxEntry {
+    let subject = OutboxEntrySubject::Test(nonce.to_owned());
     let seq = (Epoch::default(), 1);
     new_entry(subject, seq, channel, &Body::of_test(now), id, now)
 }
 
 fn new_entry(
-    subject: RowSubject,
+    subject: OutboxEntrySubject,
     (epoch, seq): (Epoch, u32),
     channel: ChannelId,
     body: &Body,
@@ -325,14 +327,16 @@ fn add_selected_channels(
     let mut picked = selected_channels(incident, notify, routing);
     if !is_alert {
         picked.retain(|channel, events| {
-            let is_new = incident.told.iter().all(|t| t.channel != *channel);
-            is_new && asks_for(events, event::RESOLVED) && !asks_for(events, event::OPENED)
+            let is_new = incident.notified.iter().all(|t| t.channel != *channel);
+            is_new
+                && includes_event(events, event::RESOLVED)
+                && !includes_event(events, event::OPENED)
         });
     }
     for (channel, events) in picked {
-        match incident.told.iter_mut().find(|t| t.channel == channel) {
+        match incident.notified.iter_mut().find(|t| t.channel == channel) {
             Some(notified) => notified.events = extended_events(notified, &events),
-            None => incident.told.push(NotifiedChannel {
+            None => incident.notified.push(NotifiedChannel {
                 channel,
                 events,
                 opened: false,
@@ -364,7 +368,7 @@ fn event_for(
             | TransitionKind::Flapping => None,
         };
     }
-    let subscribes_to = |event| asks_for(&notified.events, event);
+    let subscribes_to = |event| includes_event(&notified.events, event);
     // A channel that subscribes to `opened` receives no later event before that one.
     let may_follow = notified.opened || !subscribes_to(event::OPENED);
     match transition.kind {
@@ -394,7 +398,7 @@ pub(super) fn receives_update(
 ) -> bool {
     let channel = routing.channels.get(&notified.channel);
     let is_webhook = channel.is_some_and(|it| matches!(it.kind, ChannelKind::Webhook { .. }));
-    asks_for(&notified.events, event::UPDATED)
+    includes_event(&notified.events, event::UPDATED)
         || (update.pages_again() && notified.opened && !is_webhook)
 }
 
@@ -409,7 +413,7 @@ pub(super) fn selected_channels(
     let mut picked = BTreeMap::new();
     // An audience already includes the default channels where they apply.
     let has_audience = audience::monitors_of(incident).is_some();
-    for (channel, by) in picks(&Case::of(incident), notify, routing) {
+    for (channel, by) in select_channels(&MatchInput::of(incident), notify, routing) {
         if has_audience && matches!(by, SelectionRule::Default) {
             continue;
         }

@@ -9,16 +9,16 @@ use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, IncidentStatus, Scope, TransitionKind};
 use crate::notify::body::Body;
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 use crate::notify::plan::SYSTEM_UPDATED;
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::{dependencies, reroute, steps};
 
 /// Records a fallback copy that was attempted, or any other entry that was skipped or given up.
 /// Returns the incident if that changes it.
 #[must_use]
 pub fn record(incident: &Incident, entry: &OutboxEntry) -> Option<Incident> {
-    if entry.subject != RowSubject::Incident(incident.id) {
+    if entry.subject != OutboxEntrySubject::Incident(incident.id) {
         return None;
     }
     let mut scheduled = incident.scheduled.clone();

@@ -15,9 +15,9 @@ use vigilmon_model::time::Time;
 use crate::incident::{Incident, IncidentStatus, Subject};
 use crate::notify::body::{Body, Seconds};
 use crate::notify::dependencies::Kind;
-use crate::notify::matching::{Case, reminds_after};
+use crate::notify::matching::{MatchInput, reminds_after};
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::release;
 use crate::notify::steps::{reset_cause, withdraw};
 use crate::notify::{audience, hold};
@@ -25,7 +25,7 @@ use crate::notify::{audience, hold};
 /// The event type of a reminder.
 pub const EVENT: &str = "incident.reminder";
 /// The maximum interval between reminders.
-pub const APART_MAX: Duration = Duration::from_hours(24);
+pub const INTERVAL_MAX: Duration = Duration::from_hours(24);
 
 /// The event type for a system incident, whose body has no monitor.
 const SYSTEM_EVENT: &str = "system.reminder";
@@ -52,9 +52,9 @@ pub(super) fn plan(
     ids: &mut dyn FnMut() -> u64,
 ) -> Option<OutboxEntry> {
     let event = event(incident)?;
-    let first = reminds_after(&Case::of(incident), channel, routing)?;
+    let first = reminds_after(&MatchInput::of(incident), channel, routing)?;
     let delay = first.saturating_mul(2_u32.saturating_pow(n - 1));
-    let due = (n, delay.min(APART_MAX));
+    let due = (n, delay.min(INTERVAL_MAX));
     new_entry(due, event, channel, incident, routing, now, ids)
 }
 
@@ -88,7 +88,7 @@ fn new_entry(
     ids: &mut dyn FnMut() -> u64,
 ) -> Option<OutboxEntry> {
     let (subject, seq) = (
-        RowSubject::Incident(incident.id),
+        OutboxEntrySubject::Incident(incident.id),
         incident.last_alert()?.seq,
     );
     let purpose = Purpose::Reminder(n);
@@ -131,7 +131,7 @@ pub(super) fn fire(
     if let Some(part) = &mut body.data.incident {
         part.up_seconds = incident.up_spans.total(now).map(Seconds);
     }
-    let case = Case::of(incident);
+    let case = MatchInput::of(incident);
     let handoffs = &incident.scheduled.handoffs;
     let is_returning =
         handoffs.returning.contains(&entry.channel) && routing.is_on_duty(entry.channel);

@@ -26,13 +26,15 @@ use vigilmon_model::time::Time;
 
 use crate::decide::MonitorState;
 use crate::heartbeat::HeartbeatState;
-use crate::incident::{Incident, IncidentStatus, Scheduled, ScheduledKind, ScheduledRow, Subject};
+use crate::incident::{
+    Incident, IncidentStatus, Scheduled, ScheduledEntry, ScheduledKind, Subject,
+};
 use crate::notify::body::Body;
 use crate::notify::channel::{Channel, event};
 use crate::notify::dependencies::Kind;
-use crate::notify::matching::{Case, SelectionRule, asks_for, picks};
+use crate::notify::matching::{MatchInput, SelectionRule, includes_event, select_channels};
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::release;
 use crate::notify::{handoff, hold, plan, reminders, steps};
 
@@ -138,7 +140,7 @@ fn rebuild(
         let (channel, is_reminder) = (entry.channel, kind != ScheduledKind::Held);
         let known = scheduled.find(channel, is_reminder);
         scheduled.remove(channel, is_reminder);
-        scheduled.rows.push(ScheduledRow {
+        scheduled.entries.push(ScheduledEntry {
             id: known.map_or(0, |known| known.id),
             channel,
             kind,
@@ -164,7 +166,7 @@ pub(super) fn record(incident: &mut Incident, entries: &[OutboxEntry]) {
         if let Some(kind) = kind.filter(|_| entry.is_waiting()) {
             let due = entry.next_at;
             incident.scheduled.remove(channel, is_reminder);
-            incident.scheduled.rows.push(ScheduledRow {
+            incident.scheduled.entries.push(ScheduledEntry {
                 id,
                 channel,
                 kind,
@@ -210,7 +212,7 @@ fn openings(
     }
     let mut picked = plan::selected_channels(incident, notify, routing);
     picked.retain(|channel, events| {
-        asks_for(events, event::OPENED) && routing.channels.contains_key(channel)
+        includes_event(events, event::OPENED) && routing.channels.contains_key(channel)
     });
     for (channel, events) in handoff::escalated(incident, routing) {
         picked.entry(channel).or_insert(events);
@@ -251,8 +253,8 @@ fn openings(
 
 /// Whether the incident goes to every channel only because there are no routes.
 fn is_default_routed(incident: &Incident, notify: &[ChannelId], routing: &Routing) -> bool {
-    let picks = picks(&Case::of(incident), notify, routing);
-    picks
+    let selections = select_channels(&MatchInput::of(incident), notify, routing);
+    selections
         .iter()
         .any(|(_, by)| matches!(by, SelectionRule::Default))
 }
@@ -261,17 +263,17 @@ fn is_default_routed(incident: &Incident, notify: &[ChannelId], routing: &Routin
 /// notified channel counts, and so does a held notification that it canceled.
 fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
     let scheduled = &incident.scheduled;
-    let listed = incident.told.iter().map(|it| it.channel);
+    let listed = incident.notified.iter().map(|it| it.channel);
     let mut notified = listed.filter(|it| steps::is_notified(incident, *it));
     if incident.status == IncidentStatus::Acknowledged {
         return notified.next().is_none()
             && scheduled
-                .rows
+                .entries
                 .iter()
                 .all(|it| it.kind != ScheduledKind::Held);
     }
     let copied = scheduled.handoffs.copies.iter().map(|(to, _)| *to);
-    let case = Case::of(incident);
+    let case = MatchInput::of(incident);
     !notified.chain(copied).any(|it| routing.delivers(it, &case))
 }
 
@@ -302,7 +304,7 @@ pub(super) fn missing_reminders(
     routing: &Routing,
     now: Time,
 ) -> Vec<OutboxEntry> {
-    let notified = incident.told.iter().filter(|it| it.opened);
+    let notified = incident.notified.iter().filter(|it| it.opened);
     let planned = notified.filter_map(|it| {
         let waiting = incident.scheduled.find(it.channel, true);
         let n = match waiting.map(|entry| entry.kind) {
@@ -345,7 +347,7 @@ pub(super) fn new_entry(
     routing: &Routing,
     now: Time,
 ) -> OutboxEntry {
-    let subject = RowSubject::Incident(incident.id);
+    let subject = OutboxEntrySubject::Incident(incident.id);
     let reroutes = incident.scheduled.reroutes;
     let key = notification_key(routing.epoch, &subject, seq, channel, purpose, reroutes);
     OutboxEntry {

@@ -9,8 +9,8 @@ use vigilmon_model::identity::notification_key;
 use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, IncidentStatus, TransitionKind};
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::{handoff, plan, steps, system};
 
 /// Whether a channel lacks the latest page of an unacknowledged incident.
@@ -36,7 +36,7 @@ pub fn is_undelivered(incident: &Incident, channel: ChannelId) -> bool {
 pub fn lacks_opening(incident: &Incident, channel: ChannelId, pending: &[OutboxEntry]) -> bool {
     // A step that is not due, or a retry for a single recipient, can follow a delivered opening.
     let is_opening = |entry: &OutboxEntry| {
-        entry.subject == RowSubject::Incident(incident.id)
+        entry.subject == OutboxEntrySubject::Incident(incident.id)
             && entry.event == steps::first_event(incident)
             && !(entry.purpose == Purpose::Step && entry.is_waiting())
             && entry.recipients.only.is_none()
@@ -45,7 +45,7 @@ pub fn lacks_opening(incident: &Incident, channel: ChannelId, pending: &[OutboxE
 }
 
 /// The entry that repeats a page, if it [is undelivered](is_undelivered) and the channel is enabled.
-pub fn row(
+pub fn entry(
     incident: &Incident,
     channel: ChannelId,
     routing: &Routing,
@@ -59,7 +59,7 @@ pub fn row(
         return None;
     }
     // A second opening would not page a service that already has an alert for the incident.
-    let notified = incident.told.iter().find(|it| it.channel == channel)?;
+    let notified = incident.notified.iter().find(|it| it.channel == channel)?;
     let has_opening = !incident.scheduled.handoffs.unopened.contains(&channel);
     let page = incident.last_failure().filter(|it| {
         has_opening && it.pages_again() && plan::receives_update(notified, it, routing)
@@ -84,17 +84,21 @@ pub fn row(
 
 /// Whether a waiting entry repeats a page.
 pub(super) fn is_repetition(entry: &OutboxEntry, incident: &Incident) -> bool {
-    // The incident records every held page except those of `row`.
+    // The incident records every held page except those of `entry`.
     let is_resent_page = incident
         .last_failure()
         .is_some_and(|it| it.seq == entry.seq)
-        && incident.scheduled.rows.iter().all(|it| it.id != entry.id);
+        && incident
+            .scheduled
+            .entries
+            .iter()
+            .all(|it| it.id != entry.id);
     entry.purpose == Purpose::Held
         && (entry.event == steps::first_event(incident) || is_resent_page)
         && was_opened(incident, entry.channel)
 }
 
 fn was_opened(incident: &Incident, channel: ChannelId) -> bool {
-    let mut notified = incident.told.iter();
+    let mut notified = incident.notified.iter();
     notified.any(|it| it.channel == channel && it.opened)
 }

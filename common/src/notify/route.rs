@@ -7,7 +7,7 @@ use vigilmon_model::duration;
 use vigilmon_model::id::{ChannelId, ProjectId, RouteId};
 use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::Name;
-use vigilmon_model::problem::{InvalidWord, Problems};
+use vigilmon_model::problem::{InvalidKeyword, Problems};
 use vigilmon_model::time::Time;
 
 use super::channel::{Route, Step, event};
@@ -83,7 +83,7 @@ impl RouteDraft {
         let labels = LabelMatchers::check(&self.labels, &self.matchers, &stored, &mut problems);
         let remind = self.remind.filter(|after| !after.is_zero());
         if let Some(after) = remind
-            && !(steps::AFTER_MIN..=reminders::APART_MAX).contains(&after)
+            && !(steps::AFTER_MIN..=reminders::INTERVAL_MAX).contains(&after)
         {
             problems.add(
                 "remind",
@@ -160,7 +160,7 @@ impl RouteDraft {
 
 pub(crate) fn parse_each<T>(field: &str, input: &[String], problems: &mut Problems) -> Vec<T>
 where
-    T: std::str::FromStr<Err = InvalidWord>,
+    T: std::str::FromStr<Err = InvalidKeyword>,
 {
     let mut found = Vec::new();
     for word in input {

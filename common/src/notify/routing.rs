@@ -10,7 +10,7 @@ use vigilmon_model::outcome::ReasonCode;
 use crate::incident::{Incident, Subject};
 use crate::notify::body::Body;
 use crate::notify::channel::{Channel, ChannelKind, Route};
-use crate::notify::matching::{Case, picks};
+use crate::notify::matching::{MatchInput, select_channels};
 use crate::notify::on_call::OnCall;
 use crate::silence::Silence;
 
@@ -81,14 +81,16 @@ impl Routing {
     /// incidents.
     #[must_use]
     pub fn omits_system_incidents(&self) -> bool {
-        let has_recipient = |severity| !picks(&Case::system(severity), &[], self).is_empty();
+        let has_recipient =
+            |severity| !select_channels(&MatchInput::system(severity), &[], self).is_empty();
         !self.channels.is_empty() && !Severity::ALL.into_iter().any(has_recipient)
     }
 
     /// Whether critical system incidents have a recipient, but those with a lower severity do not.
     #[must_use]
     pub fn omits_system_warnings(&self) -> bool {
-        let has_recipient = |severity| !picks(&Case::system(severity), &[], self).is_empty();
+        let has_recipient =
+            |severity| !select_channels(&MatchInput::system(severity), &[], self).is_empty();
         has_recipient(Severity::Critical) && !has_recipient(Severity::Warning)
     }
 
@@ -108,7 +110,7 @@ impl Routing {
 
     /// Whether a channel's type sends nothing for a case. A call channel skips everything but critical
     /// incidents, and a service that keeps one alert per incident skips warnings.
-    pub(super) fn skips(&self, id: ChannelId, case: &Case<'_>) -> bool {
+    pub(super) fn skips(&self, id: ChannelId, case: &MatchInput<'_>) -> bool {
         let is_warning = case.warning.is_some();
         match self.channels.get(&id).map(|it| &it.kind) {
             Some(kind) if kind.is_call() => is_warning || case.severity != Severity::Critical,
@@ -119,7 +121,7 @@ impl Routing {
 
     /// Whether a rule may select a channel for an incident or warning. One that [skips](Self::skips) it
     /// is selected only while it is disabled and its fallback channel receives the copies.
-    pub(super) fn accepts(&self, id: ChannelId, case: &Case<'_>) -> bool {
+    pub(super) fn accepts(&self, id: ChannelId, case: &MatchInput<'_>) -> bool {
         let is_copied = |it: &Channel| {
             it.disabled.is_some() && it.fallback.is_some_and(|to| !self.skips(to, case))
         };
@@ -127,7 +129,10 @@ impl Routing {
     }
 
     /// The [default channels](Self::default_channels) that [accept](Self::accepts) a case.
-    pub(super) fn default_recipients(&self, case: &Case<'_>) -> impl Iterator<Item = ChannelId> {
+    pub(super) fn default_recipients(
+        &self,
+        case: &MatchInput<'_>,
+    ) -> impl Iterator<Item = ChannelId> {
         let all = self.default_channels().map(|it| it.id);
         all.filter(move |it| self.accepts(*it, case))
     }
@@ -141,7 +146,7 @@ impl Routing {
     }
 
     /// Whether a channel [works](Self::is_working) and does not [skip](Self::skips) a case.
-    pub(super) fn delivers(&self, id: ChannelId, case: &Case<'_>) -> bool {
+    pub(super) fn delivers(&self, id: ChannelId, case: &MatchInput<'_>) -> bool {
         self.is_working(id) && !self.skips(id, case)
     }
 
@@ -156,7 +161,7 @@ impl Routing {
         match &incident.subject {
             Subject::System(facts) if incident.reason.code == ReasonCode::ChannelFailing => {
                 let channel = self.channels.get(&channel);
-                channel.is_some_and(|c| c.name.as_str() == facts.about)
+                channel.is_some_and(|c| c.name.as_str() == facts.resource)
             }
             Subject::System(_) | Subject::Monitor(_) => false,
         }
@@ -196,14 +201,14 @@ mod tests {
     #[test]
     fn a_report_only_channel_is_selected_only_by_name() {
         let (name, labels) = (Name::parse("api").unwrap(), BTreeMap::new());
-        let outage = Case::outage(&name, &labels, Severity::Critical);
-        let system = Case::system(Severity::Critical);
+        let outage = MatchInput::outage(&name, &labels, Severity::Critical);
+        let system = MatchInput::system(Severity::Critical);
         let (ops, customer) = (channel_id(1), channel_id(2));
         let mut routing = routing(&[1, 2], Vec::new());
         routing.report_only.insert(customer);
-        let picked = |case: &Case<'_>, notify: &[ChannelId]| -> Vec<ChannelId> {
-            let picks = picks(case, notify, &routing).into_iter();
-            picks.map(|(channel, _)| channel).collect()
+        let picked = |case: &MatchInput<'_>, notify: &[ChannelId]| -> Vec<ChannelId> {
+            let selections = select_channels(case, notify, &routing).into_iter();
+            selections.map(|(channel, _)| channel).collect()
         };
         assert_eq!(picked(&outage, &[]), [ops]);
         assert_eq!(picked(&system, &[]), [ops]);

@@ -10,7 +10,7 @@ use vigilmon_model::monitor::Severity;
 
 use crate::notify::label_matchers::Condition;
 use crate::notify::routing::Routing;
-use crate::notify::unheard::Watched;
+use crate::notify::unrouted::Watched;
 
 pub(super) struct RoutingCache<'a> {
     routing: &'a Routing,

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use url::Url;
 use vigilmon_model::problem::Problems;
-use vigilmon_model::text::is_pasted;
+use vigilmon_model::text::is_paste_artifact;
 
 use super::body::Body;
 use super::delivery::{DeliveryOutcome, RateLimit};
@@ -111,7 +111,7 @@ pub struct Service {
     /// The requests for a notification, in order. Empty for an event that the service does not use.
     pub requests: fn(&Settings, &Outgoing) -> Vec<Request>,
     /// Classifies a response.
-    pub answer: fn(&Settings, &Reply) -> DeliveryOutcome,
+    pub classify_response: fn(&Settings, &Reply) -> DeliveryOutcome,
     /// If an error response reports that the destination has moved, returns the setting to update
     /// and its new, non-secret value.
     pub moved: fn(&Reply) -> Option<(&'static str, String)>,
@@ -200,14 +200,14 @@ pub struct Site {
     /// The webhook hosts. All use TLS, so a missing scheme defaults to `https`.
     pub hosts: &'static [&'static str],
     /// Classifies a URL. `None` if it is unrecognized or belongs to another service.
-    pub place: fn(&Url) -> Option<Place>,
+    pub url_type: fn(&Url) -> Option<UrlType>,
     /// Instructions for finding the webhook URL.
     pub remedy: &'static str,
 }
 
 /// The type of a service's URL.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Place {
+pub enum UrlType {
     Webhook,
     /// A web page, which cannot receive notifications.
     Page,
@@ -215,7 +215,7 @@ pub enum Place {
 
 /// The error for a URL that a channel type cannot use.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Misplaced {
+pub struct WrongUrlType {
     /// What the URL actually is.
     pub message: String,
     /// The correct channel type, or where to find the correct URL.
@@ -237,7 +237,7 @@ impl Service {
         content_type: JSON,
         headers: |_| Vec::new(),
         requests: |_, _| Vec::new(),
-        answer: |settings, reply| reply.api_answer(None, settings),
+        classify_response: |settings, reply| reply.api_outcome(None, settings),
         moved: |_| None,
         opens_alert: None,
         no_digests_if: None,
@@ -339,14 +339,14 @@ impl Reply {
 
     /// Classifies the status, and appends `detail` to a failure unless it is empty.
     #[must_use]
-    pub fn answer(&self, detail: &str) -> DeliveryOutcome {
-        let mut answer = DeliveryOutcome::of_status(self.status, self.retry_after);
-        if let DeliveryOutcome::Failed(failure) = &mut answer
+    pub fn outcome(&self, detail: &str) -> DeliveryOutcome {
+        let mut outcome = DeliveryOutcome::of_status(self.status, self.retry_after);
+        if let DeliveryOutcome::Failed(failure) = &mut outcome
             && !detail.is_empty()
         {
             failure.text = format!("{}: {detail}", failure.text);
         }
-        answer
+        outcome
     }
 }
 
@@ -356,7 +356,7 @@ pub(super) fn classify_plain_response(url: &str, reply: &Reply) -> DeliveryOutco
     let secrets = url_secrets(url);
     reply.false_success(&secrets).unwrap_or_else(|| {
         let body = String::from_utf8_lossy(&reply.body);
-        reply.answer(&redacted_excerpt(&body, &secrets))
+        reply.outcome(&redacted_excerpt(&body, &secrets))
     })
 }
 
@@ -364,11 +364,11 @@ pub(super) fn classify_plain_response(url: &str, reply: &Reply) -> DeliveryOutco
 /// `<URL|text>`). Adds a missing scheme for known hosts.
 #[must_use]
 pub fn pasted_url(text: &str) -> Cow<'_, str> {
-    let text = text.trim_matches(is_pasted);
+    let text = text.trim_matches(is_paste_artifact);
     let link = text.strip_prefix('<').and_then(|t| t.strip_suffix('>'));
     let text = link.map_or(text, |link| {
         let url = link.split_once('|').map_or(link, |(url, _)| url);
-        url.trim_matches(is_pasted)
+        url.trim_matches(is_paste_artifact)
     });
     let host = text.split_once('/').map_or("", |(host, _)| host);
     let mut known = sites().flat_map(|(_, site)| site.hosts);
@@ -381,18 +381,18 @@ pub fn pasted_url(text: &str) -> Cow<'_, str> {
 
 /// Returns an error if this channel type definitely cannot use the URL.
 #[must_use]
-pub fn misplaced(kind: &str, url: &str) -> Option<Misplaced> {
+pub fn check_url_type(kind: &str, url: &str) -> Option<WrongUrlType> {
     let url = Url::parse(url).ok()?;
-    let found = |(service, site): (_, &'static Site)| Some((service, site, (site.place)(&url)?));
+    let found = |(service, site): (_, &'static Site)| Some((service, site, (site.url_type)(&url)?));
     let (service, site, place) = sites().find_map(found)?;
     let Service { name, title, .. } = service;
     match place {
-        Place::Webhook if site.kinds.contains(&kind) => None,
-        Place::Webhook => Some(Misplaced {
+        UrlType::Webhook if site.kinds.contains(&kind) => None,
+        UrlType::Webhook => Some(WrongUrlType {
             message: format!("is a {title} webhook, which accepts only {title} payloads"),
             remedy: format!("use `--{name} URL`, or `{name}:` in a configuration file"),
         }),
-        Place::Page => Some(Misplaced {
+        UrlType::Page => Some(WrongUrlType {
             message: format!("is a {title} web page, not a webhook"),
             remedy: site.remedy.to_owned(),
         }),
@@ -455,7 +455,7 @@ mod tests {
             ("webhook", DISCORD_URL, "--discord"),
             ("webhook", "https://app.slack.com/client/T0/C0", "--slack"),
         ] {
-            let found = misplaced(kind, url).unwrap_or_else(|| panic!("{kind} {url}"));
+            let found = check_url_type(kind, url).unwrap_or_else(|| panic!("{kind} {url}"));
             assert!(found.remedy.contains(remedy), "{kind} {url}: {found:?}");
         }
     }
@@ -483,7 +483,7 @@ mod tests {
             ),
             ("slack", "https://chat.googleapis.com/v1/spaces/A/messages"),
         ] {
-            assert_eq!(misplaced(kind, url), None, "{kind} {url}");
+            assert_eq!(check_url_type(kind, url), None, "{kind} {url}");
         }
     }
 }

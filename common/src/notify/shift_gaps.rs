@@ -12,10 +12,10 @@ use vigilmon_model::time::Time;
 use crate::heartbeat::Heartbeat;
 use crate::notify::channel::event;
 use crate::notify::gaps::Gaps;
-use crate::notify::matching::Case;
+use crate::notify::matching::MatchInput;
 use crate::notify::rotation_gaps::{HORIZON, time_text};
 use crate::notify::routing::Routing;
-use crate::notify::unheard::{Watched, silenced};
+use crate::notify::unrouted::{Watched, silenced};
 use crate::rotation::{Calendar, Overrides};
 
 /// The maximum number of shifts that are examined. Each requires a scan of all monitors.
@@ -61,8 +61,8 @@ fn limited_shifts(
     overrides: &BTreeMap<ChannelId, Overrides>,
     now: Time,
 ) -> Vec<Time> {
-    let incident = Case::system(Severity::Warning);
-    let warning = Case {
+    let incident = MatchInput::system(Severity::Warning);
+    let warning = MatchInput {
         warning: Some(event::DEGRADED),
         ..incident
     };

@@ -21,9 +21,9 @@ use crate::incident::{Incident, IncidentStatus, TransitionKind};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::dependencies::Kind;
-use crate::notify::matching::asks_for;
+use crate::notify::matching::includes_event;
+use crate::notify::outbox::{OutboxEntry, OutboxEntryState, Purpose};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose, RowState};
 use crate::notify::{handoff, hold, plan, reminders, reroute, resend, steps};
 
 /// The suppression reason for a waiting entry whose channel was edited.
@@ -71,7 +71,7 @@ pub fn withdraw(entry: OutboxEntry, reason: &str) -> OutboxEntry {
 
 /// Cancels a waiting entry whose incident was resolved or whose monitor was removed.
 #[must_use]
-pub fn over(entry: OutboxEntry) -> OutboxEntry {
+pub fn cancel_obsolete(entry: OutboxEntry) -> OutboxEntry {
     match entry.purpose {
         _ if entry.is_held_by_dependency() || entry.last_error == hold::PASSING => {
             withdraw(entry, "the incident was resolved before the hold ended")
@@ -105,7 +105,7 @@ pub fn decide(
         .undelivered
         .contains(&entry.channel);
     let (entry, next) = match entry.purpose {
-        _ if !incident.is_open() => return vec![over(entry)],
+        _ if !incident.is_open() => return vec![cancel_obsolete(entry)],
         _ if reroute::is_replaced(&entry, incident) => {
             let reason = "it was rescheduled after a configuration change";
             return vec![steps::withdraw(entry, reason)];
@@ -124,7 +124,7 @@ pub fn decide(
             (steps::fire(entry, incident, routing, now), 1)
         }
     };
-    let is_sent = entry.state == RowState::Pending && !entry.is_waiting();
+    let is_sent = entry.state == OutboxEntryState::Pending && !entry.is_waiting();
     let has_returned =
         is_sent && !is_repetition && incident.scheduled.handoffs.returning.remove(&entry.channel);
     if is_sent && was_held {
@@ -188,7 +188,7 @@ fn fire(
         return reason.hold(entry, now);
     }
     let mut picked = plan::selected_channels(incident, notify, routing);
-    picked.retain(|_, events| asks_for(events, event::OPENED));
+    picked.retain(|_, events| includes_event(events, event::OPENED));
     // The acknowledgment would cancel a step, although it has fired for the outgoing member.
     if is_acknowledged {
         for (channel, events) in handoff::escalated(incident, routing) {

@@ -32,10 +32,11 @@ use crate::notify::body::{Body, Seconds, StepPart};
 use crate::notify::channel::{Step, event};
 use crate::notify::dependencies::{self, Kind};
 use crate::notify::matching::{
-    About, Case, StepPick, asks_for, extended_events, joined, silenced, steps,
+    MatchInput, MatchSubject, SelectedStep, extended_events, includes_event, joined, silenced,
+    steps,
 };
+use crate::notify::outbox::{OutboxEntry, OutboxEntryState, OutboxEntrySubject, Purpose};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 use crate::notify::silenced::{postpone, release};
 use crate::notify::{handoff, hold};
 
@@ -67,7 +68,8 @@ pub fn check(
     if !check_count(then.len(), problems) {
         return;
     }
-    let includes_opening = asks_for(events, event::OPENED) || asks_for(events, event::SYSTEM);
+    let includes_opening =
+        includes_event(events, event::OPENED) || includes_event(events, event::SYSTEM);
     if !then.is_empty() && !includes_opening {
         let message = "escalation steps require the `opened` event";
         problems.add("then", message, "add `opened` to the route's events");
@@ -111,15 +113,15 @@ pub fn check(
 #[derive(Clone, Debug)]
 pub struct MergedEscalation<'a> {
     /// The earliest step.
-    pub first: StepPick<'a>,
+    pub first: SelectedStep<'a>,
     /// The events that the channel then receives. Empty means all.
     pub events: Vec<String>,
 }
 
 /// The earliest matching step for each existing channel that has not been notified.
 #[must_use]
-pub fn wanted<'a>(
-    case: &Case<'_>,
+pub fn earliest<'a>(
+    case: &MatchInput<'_>,
     routing: &'a Routing,
     is_notified: impl Fn(ChannelId) -> bool,
 ) -> BTreeMap<ChannelId, MergedEscalation<'a>> {
@@ -128,9 +130,9 @@ pub fn wanted<'a>(
         if is_notified(step.channel) || !routing.channels.contains_key(&step.channel) {
             continue;
         }
-        let events = match case.about {
-            About::Monitor { .. } => step.route.events.as_slice(),
-            About::System => &[],
+        let events = match case.subject {
+            MatchSubject::Monitor { .. } => step.route.events.as_slice(),
+            MatchSubject::System => &[],
         };
         let known = merged
             .entry(step.channel)
@@ -158,7 +160,7 @@ pub(super) fn begin(
         return Vec::new();
     };
     let entry = |(channel, merged): (ChannelId, MergedEscalation<'_>)| {
-        let (subject, seq) = (RowSubject::Incident(incident.id), incident.seq());
+        let (subject, seq) = (OutboxEntrySubject::Incident(incident.id), incident.seq());
         let key = notification_key(routing.epoch, &subject, seq, channel, Purpose::Step, 0);
         OutboxEntry {
             purpose: Purpose::Step,
@@ -250,7 +252,7 @@ pub fn next(
 /// the delay counts from the end of a silence that covers all channels, or of a hold on the step's channel.
 pub(super) fn due_at(
     incident: &Incident,
-    step: &StepPick<'_>,
+    step: &SelectedStep<'_>,
     routing: &Routing,
     now: Time,
 ) -> Option<Time> {
@@ -259,7 +261,7 @@ pub(super) fn due_at(
         .at
         .max(released_at.unwrap_or(Time::EPOCH));
     while from <= now
-        && let Some(by) = silenced(&Case::of(incident), None, routing, from)
+        && let Some(by) = silenced(&MatchInput::of(incident), None, routing, from)
     {
         from = by.until;
     }
@@ -285,7 +287,7 @@ pub(super) fn fallback(
     routing: &Routing,
     now: Time,
 ) -> Option<ChannelId> {
-    let is_silenced = |to| silenced(&Case::of(incident), Some(to), routing, now).is_some();
+    let is_silenced = |to| silenced(&MatchInput::of(incident), Some(to), routing, now).is_some();
     routing
         .fallback(of)
         .filter(|to| !is_notified(incident, *to) && !is_silenced(*to))
@@ -294,7 +296,7 @@ pub(super) fn fallback(
 /// Suppresses an entry with a reason.
 #[must_use]
 pub fn withdraw(mut entry: OutboxEntry, reason: &str) -> OutboxEntry {
-    entry.state = RowState::Suppressed(reason.to_owned());
+    entry.state = OutboxEntryState::Suppressed(reason.to_owned());
     entry
 }
 
@@ -334,18 +336,18 @@ pub(super) fn remaining<'a>(
     incident: &Incident,
     routing: &'a Routing,
 ) -> BTreeMap<ChannelId, MergedEscalation<'a>> {
-    wanted(&Case::of(incident), routing, |channel| {
+    earliest(&MatchInput::of(incident), routing, |channel| {
         is_notified(incident, channel) || routing.is_own_failure(incident, channel)
     })
 }
 
 pub(super) fn mark_notified(incident: &mut Incident, channel: ChannelId, events: Vec<String>) {
-    match incident.told.iter_mut().find(|t| t.channel == channel) {
+    match incident.notified.iter_mut().find(|t| t.channel == channel) {
         Some(notified) => {
             notified.events = extended_events(notified, &events);
             notified.opened = true;
         }
-        None => incident.told.push(NotifiedChannel {
+        None => incident.notified.push(NotifiedChannel {
             channel,
             events,
             opened: true,
@@ -355,9 +357,10 @@ pub(super) fn mark_notified(incident: &mut Incident, channel: ChannelId, events:
 
 /// Whether a channel received the opening, or subscribes to updates without it.
 pub(super) fn is_notified(incident: &Incident, channel: ChannelId) -> bool {
-    let mut notified = incident.told.iter().filter(|t| t.channel == channel);
+    let mut notified = incident.notified.iter().filter(|t| t.channel == channel);
     notified.any(|t| {
-        let follows = asks_for(&t.events, event::UPDATED) && !asks_for(&t.events, event::OPENED);
+        let follows =
+            includes_event(&t.events, event::UPDATED) && !includes_event(&t.events, event::OPENED);
         t.opened || follows
     })
 }

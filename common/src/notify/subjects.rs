@@ -9,8 +9,8 @@ use vigilmon_model::name::{Name, has_labels};
 
 use crate::incident::{Incident, Subject};
 use crate::notify::channel::{Route, event};
-use crate::notify::matching::{Case, shared_mismatches};
-use crate::notify::unheard::Watched;
+use crate::notify::matching::{MatchInput, shared_mismatches};
+use crate::notify::unrouted::Watched;
 use crate::silence::Silence;
 
 type Labels = BTreeMap<String, String>;
@@ -71,7 +71,7 @@ impl<'a> Subjects<'a> {
         monitors: &[Name],
         passes: impl Fn(&Labels) -> bool + Copy,
     ) -> impl Iterator<Item = &'a str> {
-        let is_match = move |case: Case<'_>| {
+        let is_match = move |case: MatchInput<'_>| {
             shared_mismatches(severity, monitors, &case)
                 .next()
                 .is_none()
@@ -84,10 +84,11 @@ impl<'a> Subjects<'a> {
         let watched = named.chain(all.into_iter().flatten()).filter(move |it| {
             let mut severities = [it.severity, it.severity.lower()].into_iter();
             passes(it.labels)
-                && severities.any(|one| is_match(Case::outage(it.name, it.labels, one)))
+                && severities.any(|one| is_match(MatchInput::outage(it.name, it.labels, one)))
         });
         let alerts = self.alerts.iter();
-        let alerts = alerts.filter(move |it| passes(it.1) && is_match(Case::alert(it.1, it.2)));
+        let alerts =
+            alerts.filter(move |it| passes(it.1) && is_match(MatchInput::alert(it.1, it.2)));
         watched
             .map(|it| it.name.as_str())
             .chain(alerts.map(|it| it.0))

@@ -16,9 +16,9 @@ use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, IncidentStatus};
 use crate::notify::body::Body;
-use crate::notify::matching::Case;
+use crate::notify::matching::MatchInput;
+use crate::notify::outbox::{OutboxEntry, Purpose};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose};
 use crate::notify::{audience, plan, reroute, steps};
 
 /// The channels that should receive a system incident, whether or not they are silenced.
@@ -39,7 +39,7 @@ pub fn recipients(
     // A channel is marked as failing just after its incident opens, which routes the incident again.
     let awaits_replacement =
         |id: &ChannelId| routing.is_own_failure(incident, *id) && routing.awaits_replacement(*id);
-    let case = Case::of(incident);
+    let case = MatchInput::of(incident);
     if selected.iter().any(|it| is_reachable(*it, &case, routing))
         || routing.channels.keys().any(awaits_replacement)
     {
@@ -53,7 +53,7 @@ pub fn recipients(
 /// Whether an unacknowledged incident has no reachable channel that was notified or is about to be.
 #[must_use]
 pub fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
-    let (mut channels, case) = (routing.channels.keys(), Case::of(incident));
+    let (mut channels, case) = (routing.channels.keys(), MatchInput::of(incident));
     incident.status == IncidentStatus::Open
         && !channels.any(|it| has_entry(incident, *it) && is_reachable(*it, &case, routing))
 }
@@ -99,7 +99,7 @@ pub(super) fn has_entry(incident: &Incident, channel: ChannelId) -> bool {
     steps::is_notified(incident, channel) || reroute::is_held(incident, channel)
 }
 
-fn is_reachable(channel: ChannelId, case: &Case<'_>, routing: &Routing) -> bool {
+fn is_reachable(channel: ChannelId, case: &MatchInput<'_>, routing: &Routing) -> bool {
     let delivers = |id: ChannelId| routing.delivers(id, case);
     delivers(channel) || routing.fallback(channel).is_some_and(delivers)
 }

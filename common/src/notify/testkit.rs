@@ -10,10 +10,10 @@ use vigilmon_model::name::{Name, Region};
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::time::Time;
 
-use crate::heartbeat::{HeartbeatFacts, HeartbeatStatus, Schedule};
+use crate::heartbeat::{HeartbeatDetails, HeartbeatStatus, Schedule};
 use crate::incident::{
-    Author, Evidence, Incident, IncidentStatus, MonitorFacts, RegionEvidence, Resolution, Scope,
-    Subject, SystemFacts, TransitionKind, VoteState,
+    Author, Evidence, Incident, IncidentStatus, MonitorDetails, RegionEvidence, Resolution, Scope,
+    Subject, SystemDetails, TransitionKind, VoteState,
 };
 use crate::notify::channel::{Channel, ChannelKind, Route, Sealed, Step};
 use crate::notify::label_matchers::LabelMatchers;
@@ -149,16 +149,16 @@ pub(super) fn overrides(n: u8, list: &[(u8, u32, u32)]) -> BTreeMap<ChannelId, O
 pub(super) fn evidence(vote_states: &[(&str, VoteState)]) -> Evidence {
     let region = |(id, vote_state): &(&str, VoteState)| RegionEvidence {
         region: Region::parse(id).unwrap(),
-        standing: *vote_state,
+        vote_state: *vote_state,
         confirmed: *vote_state == VoteState::Failing,
-        because: String::new(),
+        no_vote_reason: String::new(),
         agents: Vec::new(),
     };
     Evidence {
         rule: "majority (2 of 3)".to_owned(),
         policy: "majority".to_owned(),
         required: 2,
-        otherwise: String::new(),
+        counterfactual: String::new(),
         regions: vote_states.iter().map(region).collect(),
         heartbeat: None,
     }
@@ -174,7 +174,7 @@ pub(super) fn incident(scope: Scope) -> Incident {
             Scope::Global | Scope::System => Severity::Critical,
         },
         status: IncidentStatus::Open,
-        subject: Subject::Monitor(MonitorFacts {
+        subject: Subject::Monitor(MonitorDetails {
             id: MonitorId::from_bytes([1; 16]),
             name: "api".to_owned(),
             kind: "http".to_owned(),
@@ -184,7 +184,7 @@ pub(super) fn incident(scope: Scope) -> Incident {
             project: Default::default(),
             annotations: Default::default(),
         }),
-        named: Vec::new(),
+        affected_regions: Vec::new(),
         reason: Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable").with_status(503),
         started_at: START,
         decided_at: START + Duration::from_millis(150),
@@ -193,7 +193,7 @@ pub(super) fn incident(scope: Scope) -> Incident {
         resolution: None,
         acknowledged_by: None,
         transitions: Vec::new(),
-        told: Vec::new(),
+        notified: Vec::new(),
         up_spans: Default::default(),
         latest: Default::default(),
         scheduled: Default::default(),
@@ -202,8 +202,8 @@ pub(super) fn incident(scope: Scope) -> Incident {
 
 pub(super) fn system_incident(code: ReasonCode, about: &str) -> Incident {
     Incident {
-        subject: Subject::System(SystemFacts {
-            about: about.to_owned(),
+        subject: Subject::System(SystemDetails {
+            resource: about.to_owned(),
             summary: format!("region {about} has no agent"),
             affected: vec!["api".to_owned()],
             project: Default::default(),
@@ -216,7 +216,7 @@ pub(super) fn system_incident(code: ReasonCode, about: &str) -> Incident {
 /// An incident of the heartbeat `nightly_cleanup` that was just opened for this reason.
 pub(super) fn heartbeat_incident(code: ReasonCode, text: &str, schedule: Schedule) -> Incident {
     let mut incident = incident(Scope::Global);
-    incident.subject = Subject::Monitor(MonitorFacts {
+    incident.subject = Subject::Monitor(MonitorDetails {
         id: MonitorId::from_bytes([2; 16]),
         name: "nightly_cleanup".to_owned(),
         kind: "heartbeat".to_owned(),
@@ -229,7 +229,7 @@ pub(super) fn heartbeat_incident(code: ReasonCode, text: &str, schedule: Schedul
     incident.reason = Reason::new(code, text);
     incident.decided_at = START;
     step(&mut incident, TransitionKind::Opened);
-    let facts = HeartbeatFacts {
+    let facts = HeartbeatDetails {
         state: HeartbeatStatus::Down,
         schedule,
         grace: Duration::ZERO,
@@ -241,7 +241,7 @@ pub(super) fn heartbeat_incident(code: ReasonCode, text: &str, schedule: Schedul
         rule: "no ping for 25h".to_owned(),
         policy: String::new(),
         required: 0,
-        otherwise: String::new(),
+        counterfactual: String::new(),
         regions: Vec::new(),
         heartbeat: Some(facts),
     });

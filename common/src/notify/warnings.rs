@@ -26,9 +26,11 @@ use crate::incident::Scope;
 use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::hold::Reason;
-use crate::notify::matching::{About, Case, SelectionRule, asks_for, picks, silenced};
+use crate::notify::matching::{
+    MatchInput, MatchSubject, SelectionRule, includes_event, select_channels, silenced,
+};
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::{NOW_A_ROTATION, postpone, release, withdraw};
 use crate::warning::{PartialFailure, Warning, WarningAbout};
 
@@ -71,7 +73,7 @@ pub fn plan(
     routing: &Routing,
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<OutboxEntry> {
-    let mut channels: BTreeSet<ChannelId> = warning.told.iter().copied().collect();
+    let mut channels: BTreeSet<ChannelId> = warning.notified.iter().copied().collect();
     let is_end = matches!(warning.about, WarningAbout::DegradedCleared { .. });
     let silence_of =
         |channel| silenced(&case(warning), Some(channel), routing, warning.at).filter(|_| !is_end);
@@ -81,7 +83,7 @@ pub fn plan(
     channels.retain(|channel| routing.is_recipient(*channel));
     let body = Body::of_warning(warning, &routing.public_url);
     let json = body.to_json();
-    let subject = RowSubject::Warning(warning.id);
+    let subject = OutboxEntrySubject::Warning(warning.id);
     let entry = |&channel: &ChannelId| {
         let (seq, purpose) = (warning.seq, Purpose::Notice);
         let key = notification_key(routing.epoch, &subject, seq, channel, purpose, 0);
@@ -109,8 +111,8 @@ fn direct_channels(warning: &Warning, spec: &MonitorSpec, routing: &Routing) -> 
     let is_partial = PartialFailure::ALL
         .iter()
         .any(|it| it.code() == warning.reason.code);
-    let inherited = match is_partial && picks(&case, &[], routing).is_empty() {
-        true => picks(&Case { severity, ..case }, &[], routing),
+    let inherited = match is_partial && select_channels(&case, &[], routing).is_empty() {
+        true => select_channels(&MatchInput { severity, ..case }, &[], routing),
         false => outage_routes(&case, severity, routing),
     };
     inherited
@@ -123,20 +125,24 @@ fn direct_channels(warning: &Warning, spec: &MonitorSpec, routing: &Routing) -> 
 /// The routes of the monitor's outages, if `warning` is an expiry warning that matches no route.
 /// `severity` is the monitor's own.
 pub(super) fn outage_routes<'a>(
-    warning: &Case<'_>,
+    warning: &MatchInput<'_>,
     severity: Severity,
     routing: &'a Routing,
 ) -> Vec<(ChannelId, SelectionRule<'a>)> {
-    if warning.warning == Some(event::DEGRADED) || !picks(warning, &[], routing).is_empty() {
+    if warning.warning == Some(event::DEGRADED)
+        || !select_channels(warning, &[], routing).is_empty()
+    {
         return Vec::new();
     }
-    let outage = Case {
+    let outage = MatchInput {
         severity,
         warning: None,
         ..*warning
     };
-    let mut routes = picks(&outage, &[], routing);
-    routes.retain(|(to, by)| asks_for(by.events(), event::OPENED) && routing.accepts(*to, warning));
+    let mut routes = select_channels(&outage, &[], routing);
+    routes.retain(|(to, by)| {
+        includes_event(by.events(), event::OPENED) && routing.accepts(*to, warning)
+    });
     routes
 }
 
@@ -148,14 +154,14 @@ pub struct ExpiryRecipients(Vec<ChannelId>);
 impl ExpiryRecipients {
     #[must_use]
     pub fn of(spec: &CompactSpec, routing: &Routing) -> Self {
-        let case = Case {
+        let case = MatchInput {
             warning: Some(expiry_event(spec.kind.is_domain())),
-            ..Case::outage(&spec.name, &spec.labels, spec.severity.lower())
+            ..MatchInput::outage(&spec.name, &spec.labels, spec.severity.lower())
         };
         let receives = |id: &ChannelId| {
             is_enabled(*id, routing) && routing.is_recipient(*id) && !routing.skips(*id, &case)
         };
-        let mut selected = picks(&case, &spec.notify, routing);
+        let mut selected = select_channels(&case, &spec.notify, routing);
         selected.extend(outage_routes(&case, spec.severity, routing));
         let with_fallbacks = selected
             .iter()
@@ -207,7 +213,8 @@ pub fn fire(
     routing: &Routing,
     now: Time,
 ) -> OutboxEntry {
-    let (&RowSubject::Warning(id), Ok(mut body)) = (&entry.subject, Body::from_json(&entry.body))
+    let (&OutboxEntrySubject::Warning(id), Ok(mut body)) =
+        (&entry.subject, Body::from_json(&entry.body))
     else {
         return withdraw(entry, "the stored warning cannot be read");
     };
@@ -233,10 +240,10 @@ pub fn fire(
         return withdraw(entry, "the warning no longer applies");
     }
     let severity = warning.and_then(|warning| warning.severity.parse().ok());
-    let case = Case {
+    let case = MatchInput {
         severity: severity.unwrap_or(monitor.severity),
         scope: Scope::Global,
-        about: About::Monitor {
+        subject: MatchSubject::Monitor {
             name: monitor.name.as_str(),
             labels: &monitor.labels,
         },
@@ -256,11 +263,11 @@ pub fn fire(
     }
 }
 
-fn case(warning: &Warning) -> Case<'_> {
-    Case {
+fn case(warning: &Warning) -> MatchInput<'_> {
+    MatchInput {
         severity: warning.severity,
         scope: Scope::Global,
-        about: About::Monitor {
+        subject: MatchSubject::Monitor {
             name: &warning.monitor.name,
             labels: &warning.monitor.labels,
         },
@@ -271,8 +278,8 @@ fn case(warning: &Warning) -> Case<'_> {
 fn selected_channels(warning: &Warning, notify: &[ChannelId], routing: &Routing) -> Vec<ChannelId> {
     let event_name = warning.about.route_word();
     let case = case(warning);
-    let picks = picks(&case, notify, routing).into_iter();
-    let subscribed = picks.filter(|(_, rule)| asks_for(rule.events(), event_name));
+    let selections = select_channels(&case, notify, routing).into_iter();
+    let subscribed = selections.filter(|(_, rule)| includes_event(rule.events(), event_name));
     subscribed.map(|(channel, _)| channel).collect()
 }
 
@@ -293,7 +300,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::incident::{MonitorFacts, Subject};
+    use crate::incident::{MonitorDetails, Subject};
     use crate::notify::channel::{Route, event};
     use crate::notify::service::{jira::JIRA, pagerduty::PAGERDUTY};
     use crate::notify::testkit::{
@@ -314,7 +321,7 @@ mod tests {
         threshold: Duration::from_secs(14 * 86_400),
     };
 
-    fn facts() -> MonitorFacts {
+    fn facts() -> MonitorDetails {
         match incident(Scope::Global).subject {
             Subject::Monitor(facts) => facts,
             Subject::System(_) => panic!("the sample is about a monitor"),
@@ -331,7 +338,7 @@ mod tests {
             reason: Reason::new(ReasonCode::Latency, "took 1.2s, more than 800ms"),
             certificate: None,
             monitor: facts(),
-            told: notified.iter().copied().map(channel_id).collect(),
+            notified: notified.iter().copied().map(channel_id).collect(),
         }
     }
 

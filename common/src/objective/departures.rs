@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use vigilmon_model::name::{Name, has_labels};
 
 use super::Objective;
-use crate::notify::unheard::Watched;
+use crate::notify::unrouted::Watched;
 use crate::references::name_list;
 
 /// The labels of a monitor or heartbeat before and after a change.

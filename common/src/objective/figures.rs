@@ -24,7 +24,7 @@ pub struct Member {
 
 /// The state of an objective in one period.
 #[derive(Clone, Debug)]
-pub struct Figures {
+pub struct ObjectiveStats {
     /// Includes the rest of an open month, and the time before the members were created.
     pub period: Span,
     pub uptime: Uptime,
@@ -41,7 +41,7 @@ pub struct Figures {
     pub least_observed: Option<(Name, Percent)>,
 }
 
-impl Figures {
+impl ObjectiveStats {
     /// `ran` is when the engine ran.
     #[must_use]
     pub fn new(target: Target, period: Span, members: &[&Member], ran: &Spans, now: Time) -> Self {

@@ -4,7 +4,7 @@ use std::time::Duration;
 use vigilmon_model::id::{IncidentId, MonitorId};
 
 use super::*;
-use crate::uptime::{Judged, Mark, Marked, Spans, UptimeLog};
+use crate::uptime::{Evaluable, MarkState, Spans, UptimeLog, UptimeMark};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -21,21 +21,21 @@ fn monthly(time_zone: &str) -> Objective {
 }
 
 /// The figures of one member that was down for the first `down` of the period.
-fn figures(period: Span, down: Duration, evaluation: Judged, now: Time) -> Figures {
+fn figures(period: Span, down: Duration, evaluation: Evaluable, now: Time) -> ObjectiveStats {
     let (id, mut log) = (MonitorId::from_bytes([2; 16]), UptimeLog::default());
-    let outage = Marked::Down(id, IncidentId::from_bytes([3; 16]));
-    for (what, to) in [(Marked::Running, now), (outage, period.from + down)] {
+    let outage = MarkState::Down(id, IncidentId::from_bytes([3; 16]));
+    for (state, to) in [(MarkState::Running, now), (outage, period.from + down)] {
         let (from, to) = (period.from, Some(to));
-        log.take(&Mark { what, from, to });
+        log.take(&UptimeMark { state, from, to });
     }
     let log = log.at(now);
     let member = Member {
         name: Name::parse("member").unwrap(),
         history: log.history(id, Time::EPOCH, evaluation),
-        is_evaluated: evaluation == Judged::Yes,
+        is_evaluated: evaluation == Evaluable::Yes,
     };
     let target = monthly("").target;
-    Figures::new(target, period, &[&member], log.running_time(), now)
+    ObjectiveStats::new(target, period, &[&member], log.running_time(), now)
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn the_budget_of_a_month_is_exact_from_its_first_day() {
         let period = objective.period(month.parse().ok(), Time::EPOCH);
         assert_eq!(objective.period(None, period.from), period);
         for now in [period.from + DAY, period.to + DAY] {
-            let budget = |down| figures(period, down, Judged::Yes, now).budget.unwrap();
+            let budget = |down| figures(period, down, Evaluable::Yes, now).budget.unwrap();
             assert_eq!(budget(total).remaining(), Ok(Duration::ZERO), "{month}");
             assert_eq!(budget(total + SECOND).remaining(), Err(SECOND), "{month}");
         }
@@ -60,7 +60,7 @@ fn the_budget_of_a_month_is_exact_from_its_first_day() {
 fn a_paused_member_is_inactive_unless_it_was_observed_in_a_period_that_has_ended() {
     let period = monthly("").period("2026-11".parse().ok(), Time::EPOCH);
     let paused = |since, now| {
-        let figures = figures(period, SECOND, Judged::NotSince(since), now);
+        let figures = figures(period, SECOND, Evaluable::NotSince(since), now);
         (figures.inactive_members, figures.budget.is_some())
     };
     let (during, after) = (period.from + DAY, period.to + DAY);
@@ -77,13 +77,13 @@ fn least_observed(created: u32, [stopped, paused, maintenance]: [Range<u32>; 3])
     let (day, now) = (|n: u32| period.from + DAY * n, period.to + DAY);
     let [a, b] = [2, 3].map(|it| MonitorId::from_bytes([it; 16]));
     let mut log = UptimeLog::default();
-    for (what, days) in [
-        (Marked::Running, 0..stopped.start),
-        (Marked::Running, stopped.end..31),
-        (Marked::Unjudged(a), paused),
+    for (state, days) in [
+        (MarkState::Running, 0..stopped.start),
+        (MarkState::Running, stopped.end..31),
+        (MarkState::Unevaluated(a), paused),
     ] {
         let (from, to) = (day(days.start), Some(day(days.end)));
-        log.take(&Mark { what, from, to });
+        log.take(&UptimeMark { state, from, to });
     }
     let window = Span {
         from: day(maintenance.start),
@@ -93,10 +93,10 @@ fn least_observed(created: u32, [stopped, paused, maintenance]: [Range<u32>; 3])
     let log = log.at(now).excluding(&windows);
     let members = [("a", a, created), ("b", b, 0)].map(|(name, id, created)| Member {
         name: Name::parse(name).unwrap(),
-        history: log.history(id, day(created), Judged::Yes),
+        history: log.history(id, day(created), Evaluable::Yes),
         is_evaluated: true,
     });
-    let figures = Figures::new(
+    let figures = ObjectiveStats::new(
         monthly("").target,
         period,
         &members.each_ref(),

@@ -24,7 +24,7 @@ pub const CLOCK_TOLERATED: Duration = Duration::from_secs(1);
 /// A reading of both clocks. The monotonic clock stops during suspend, and the wall clock can be
 /// set back.
 #[derive(Clone, Copy, Debug)]
-pub struct Moment {
+pub struct ClockReading {
     pub wall: Time,
     pub monotonic: Duration,
 }
@@ -33,23 +33,23 @@ pub struct Moment {
 #[derive(Clone, Copy, Debug)]
 pub struct Hold {
     /// When the last successful request was sent. Its response may have been delayed arbitrarily.
-    sent: Option<Moment>,
+    sent: Option<ClockReading>,
 }
 
 impl Hold {
     /// A lease acquired by a request that was sent at `sent`.
     #[must_use]
-    pub const fn taken(sent: Moment) -> Self {
+    pub const fn taken(sent: ClockReading) -> Self {
         Self { sent: Some(sent) }
     }
 
     /// Records a successful renewal that was sent at `sent`.
-    pub fn renewed(&mut self, sent: Moment, now: Moment) {
+    pub fn renewed(&mut self, sent: ClockReading, now: ClockReading) {
         self.sent = self.left(now).map(|_| sent);
     }
 
     /// The remaining time, by whichever clock has advanced more. `None` once expired.
-    pub fn left(&mut self, now: Moment) -> Option<Duration> {
+    pub fn left(&mut self, now: ClockReading) -> Option<Duration> {
         let sent = self.sent?;
         let elapsed = now.monotonic.saturating_sub(sent.monotonic);
         let elapsed = elapsed.max(now.wall.since(sent.wall));
@@ -118,7 +118,7 @@ pub struct Member {
 
 /// A coordinator's record in the database.
 #[derive(Clone, Debug)]
-pub struct Listed {
+pub struct CoordinatorRecord {
     pub member: Member,
     /// Whether the coordinator holds the lease.
     pub leads: bool,
@@ -134,7 +134,7 @@ pub struct Listed {
 
 /// An operator warning about a coordinator.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Concern<'a> {
+pub enum ClusterWarning<'a> {
     /// The coordinator has not written for this long.
     Gone(Duration),
     /// The coordinator's clock is skewed by this much.
@@ -151,7 +151,7 @@ pub enum Concern<'a> {
     },
 }
 
-impl Listed {
+impl CoordinatorRecord {
     /// Whether the coordinator has crashed or cannot reach the database.
     #[must_use]
     pub fn is_gone(&self) -> bool {
@@ -166,18 +166,19 @@ impl Listed {
 
     /// The warnings about this coordinator, including differences from the leader.
     #[must_use]
-    pub fn concerns<'a>(&'a self, leader: &'a Member) -> Vec<Concern<'a>> {
+    pub fn concerns<'a>(&'a self, leader: &'a Member) -> Vec<ClusterWarning<'a>> {
         if self.is_gone() {
-            return vec![Concern::Gone(self.silent_for)];
+            return vec![ClusterWarning::Gone(self.silent_for)];
         }
-        let clock = (self.clock_off > CLOCK_TOLERATED).then_some(Concern::Clock(self.clock_off));
-        let old = (self.member.format < leader.format).then_some(Concern::TooOld);
+        let clock =
+            (self.clock_off > CLOCK_TOLERATED).then_some(ClusterWarning::Clock(self.clock_off));
+        let old = (self.member.format < leader.format).then_some(ClusterWarning::TooOld);
         let settings = self.member.settings.iter().filter_map(|(setting, own)| {
             let leader = leader
                 .settings
                 .get(setting)
                 .filter(|theirs| *theirs != own)?;
-            Some(Concern::Differs {
+            Some(ClusterWarning::Differs {
                 setting,
                 own,
                 leader,
@@ -193,8 +194,8 @@ mod tests {
 
     use super::*;
 
-    fn at(wall: i64, monotonic: i64) -> Moment {
-        Moment {
+    fn at(wall: i64, monotonic: i64) -> ClockReading {
+        ClockReading {
             wall: Time::from_millis(wall),
             monotonic: Duration::from_millis(monotonic.unsigned_abs()),
         }
@@ -266,7 +267,7 @@ mod tests {
     #[test]
     fn all_concerns_are_reported_until_a_coordinator_is_offline() {
         let (leader, off) = (member("a", 3), Duration::from_millis(1001));
-        let mut one = Listed {
+        let mut one = CoordinatorRecord {
             member: leader.clone(),
             leads: false,
             since: Time::EPOCH,
@@ -276,16 +277,19 @@ mod tests {
         };
         assert_eq!(one.concerns(&leader), []);
         (one.member, one.clock_off) = (member("b", 2), off);
-        let differs = Concern::Differs {
+        let differs = ClusterWarning::Differs {
             setting: "public_url",
             own: "b",
             leader: "a",
         };
         assert_eq!(
             one.concerns(&leader),
-            [Concern::Clock(off), Concern::TooOld, differs]
+            [ClusterWarning::Clock(off), ClusterWarning::TooOld, differs]
         );
         one.silent_for *= 2;
-        assert_eq!(one.concerns(&leader), [Concern::Gone(GONE_AFTER * 2)]);
+        assert_eq!(
+            one.concerns(&leader),
+            [ClusterWarning::Gone(GONE_AFTER * 2)]
+        );
     }
 }

@@ -51,7 +51,7 @@ pub fn parse_public_url(text: &str, problems: &mut Problems) -> Option<Url> {
         return None;
     }
     let url = public_url::parse(text, FIELD, problems)?;
-    let mut found = public_url::doubts(&url);
+    let mut found = public_url::url_warnings(&url);
     if found.is_empty() && url.path() != "/" {
         let remedy = "remove the path, or start the coordinator with --public-url to use one";
         found.add(FIELD, "is not allowed to have a path", remedy);

@@ -20,7 +20,7 @@ use crate::status_page::{ENTRIES_MAX, PageEntry, StatusPage};
 
 /// The referrers that lost one object, each with the position in its list.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Lost {
+pub struct RemovedReferences {
     pub routes: Vec<(RouteId, usize)>,
     pub silences: Vec<(SilenceId, usize)>,
     pub dependents: Vec<(MonitorId, usize)>,
@@ -37,7 +37,7 @@ pub struct LostEntry {
     pub entry: PageEntry,
 }
 
-impl Lost {
+impl RemovedReferences {
     /// What each `removed` monitor or heartbeat loses. `before` has the previous version of each
     /// object in `after`, in the same order.
     ///
@@ -138,7 +138,7 @@ pub enum Target<'a> {
 #[derive(Clone, Copy, Debug)]
 pub struct Restored<'a> {
     pub target: Target<'a>,
-    pub lost: &'a Lost,
+    pub lost: &'a RemovedReferences,
     /// Is higher for a later removal.
     pub order: u64,
 }

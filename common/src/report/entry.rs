@@ -6,7 +6,7 @@ use vigilmon_model::time::Time;
 
 use super::{EVENT, Summary};
 use crate::notify::body::{Body, Data};
-use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 
 impl Summary {
     #[must_use]
@@ -27,7 +27,7 @@ impl Summary {
 #[must_use]
 pub fn outbox_entry(
     id: u64,
-    subject: RowSubject,
+    subject: OutboxEntrySubject,
     channel: ChannelId,
     body: String,
     now: Time,

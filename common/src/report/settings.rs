@@ -170,7 +170,7 @@ impl ReportDraft {
             found.add("target", message, remedy);
         }
         let mut problems = Problems::none();
-        problems.extend_below("report", found);
+        problems.extend_with_prefix("report", found);
         match self.every.zip(at) {
             Some((every, at)) => problems.or(ReportSettings {
                 every,

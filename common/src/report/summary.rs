@@ -12,7 +12,7 @@ use vigilmon_model::name::has_labels;
 use vigilmon_model::time::Time;
 
 use super::{Frequency, Period, Target};
-use crate::incident::{Incident, MonitorFacts};
+use crate::incident::{Incident, MonitorDetails};
 use crate::incoming::ListEntry;
 use crate::notify::body::Seconds;
 use crate::notify::zone::Zone;
@@ -26,7 +26,7 @@ const LIST_MAX: usize = 200;
 
 /// A monitor or heartbeat that a report covers.
 #[derive(Clone, Debug)]
-pub struct Covered {
+pub struct ReportItem {
     pub name: String,
     pub uptime: Uptime,
     /// Whether it is down when the report is created.
@@ -74,7 +74,7 @@ impl Firing {
         incidents: impl Iterator<Item = &'a Incident>,
         labels: &BTreeMap<String, String>,
     ) -> Self {
-        let mut firing: Vec<&MonitorFacts> = incidents
+        let mut firing: Vec<&MonitorDetails> = incidents
             .filter_map(Incident::firing_critical_alert)
             .filter(|it| has_labels(&it.labels, labels))
             .collect();
@@ -116,13 +116,13 @@ impl Summary {
         period: &Period,
         zone: &Zone,
         target: Option<Target>,
-        mut covered: Vec<Covered>,
+        mut covered: Vec<ReportItem>,
         url: Option<String>,
     ) -> Self {
         covered.sort_by_key(|it| worst_first(&it.uptime));
         let totals = Totals::of(covered.iter().map(|it| &it.uptime));
-        let list = |matches: &dyn Fn(&Covered) -> bool| {
-            let all: Vec<&Covered> = covered.iter().filter(|it| matches(it)).collect();
+        let list = |matches: &dyn Fn(&ReportItem) -> bool| {
+            let all: Vec<&ReportItem> = covered.iter().filter(|it| matches(it)).collect();
             let names = all.iter().take(LIST_MAX).map(|it| it.name.clone());
             (names.collect::<Vec<_>>(), all.len())
         };
@@ -179,7 +179,7 @@ fn is_below(uptime: &Uptime, target: Target) -> bool {
     !target.is_met(uptime.observed.saturating_sub(uptime.down), uptime.observed)
 }
 
-fn figures(Covered { name, uptime, .. }: &Covered) -> MonitorFigures {
+fn figures(ReportItem { name, uptime, .. }: &ReportItem) -> MonitorFigures {
     MonitorFigures {
         name: name.clone(),
         since: uptime.span.from,
@@ -206,7 +206,7 @@ pub(crate) fn sample(target: Option<f64>, monitors: &[(&str, u64, u64)]) -> Summ
         end: jiff::civil::date(2026, 12, 1),
         span,
     };
-    let covered = monitors.iter().map(|&(name, days, down)| Covered {
+    let covered = monitors.iter().map(|&(name, days, down)| ReportItem {
         name: name.to_owned(),
         uptime: Uptime {
             span,

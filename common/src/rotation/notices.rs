@@ -13,7 +13,7 @@ use vigilmon_model::time::Time;
 use super::{Calendar, MEMBERS_MAX, Overrides, PERIOD_MAX};
 use crate::notify::body::ShiftPart;
 use crate::notify::channel::Channel;
-use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 
 /// How far the clock can move back without undoing a handoff, as in a failover to a host whose
 /// clock is behind. After a larger step, the previous member is on call long enough to be notified.
@@ -121,7 +121,7 @@ pub fn shift_entry(
         tz: rotation.time_zone.name().unwrap_or("UTC").to_owned(),
         url: format!("{base}/alerts/channels/{}", rotation.id),
     };
-    let subject = RowSubject::Shift(format!("{} {}", rotation.id, now.as_millis()));
+    let subject = OutboxEntrySubject::Shift(format!("{} {}", rotation.id, now.as_millis()));
     let key = notification_key(Epoch::default(), &subject, 1, channel, Purpose::Notice, 0);
     OutboxEntry {
         event: ShiftPart::EVENT.to_owned(),

@@ -108,10 +108,10 @@ impl Agent {
         let (outcome, streak) = self.unreported.take().zip(self.streak)?;
         let entry = SummaryEntry {
             monitor: next.monitor,
-            meaning: next.meaning,
+            check_hash: next.check_hash,
             outcome,
             age: now.since(streak.latest),
-            run_length: streak.length,
+            streak_length: streak.length,
             run_age: now.since(streak.first),
             other_age: streak.previous.map(|at| now.since(at)),
         };

@@ -10,10 +10,10 @@ use vigilmon_model::time::Time;
 use crate::decide::Feedback;
 use crate::incident::{Incident, Scope};
 use crate::notify::feedback;
-use crate::notify::matching::{About, Case, picks};
+use crate::notify::matching::{MatchInput, MatchSubject, select_channels};
+use crate::notify::outbox::Purpose;
 use crate::notify::plan::plan;
 use crate::notify::routing::Routing;
-use crate::notify::row::Purpose;
 
 /// The channels that a monitor's incidents can reach.
 #[derive(Debug)]
@@ -34,16 +34,16 @@ impl Recipients {
             ..Routing::default()
         };
         let has_channel = |scope, severity| {
-            let case = Case {
+            let case = MatchInput {
                 severity,
                 scope,
-                about: About::Monitor {
+                subject: MatchSubject::Monitor {
                     name: spec.name.as_str(),
                     labels: &spec.labels,
                 },
                 warning: None,
             };
-            !picks(&case, &spec.notify, &routing).is_empty()
+            !select_channels(&case, &spec.notify, &routing).is_empty()
         };
         let is_routed = has_channel(Scope::Global, spec.severity)
             || has_channel(Scope::Regional, spec.severity.lower());

@@ -92,7 +92,7 @@ impl Replay {
             if let Effect::Transition(mut incident) = effect {
                 // The copy lacks the channels that an earlier transition of this input notified.
                 if let Some(earlier) = previous.filter(|it| it.id == incident.id) {
-                    incident.told = earlier.told;
+                    incident.notified = earlier.notified;
                 }
                 self.transition(&mut incident, recipients);
                 previous = Some(incident);
@@ -159,7 +159,7 @@ impl Replay {
         }
         // Scheduled notifications never fire in a replay, so the next transition must not find them waiting.
         *incident.scheduled = Scheduled::default();
-        self.state.complete(incident);
+        self.state.merge_committed(incident);
         if !incident.is_open() {
             self.record(incident);
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use vigilmon_model::duration;
 use vigilmon_model::monitor::MonitorSpec;
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::quorum::Policy;
 use vigilmon_model::time::Time;
 
@@ -126,8 +126,8 @@ impl Report {
         if current.incidents == proposed.incidents && totals(current) == totals(proposed) {
             let same = format!(
                 "{} and {} with either policy",
-                counted(current.incident_count, "incident"),
-                counted(current.notifications, "notification"),
+                pluralize(current.incident_count, "incident"),
+                pluralize(current.notifications, "notification"),
             );
             // Stored results can be too far apart to show the effect of another deadline.
             let direction = match proposed.down_after.cmp(&current.down_after) {

@@ -2,13 +2,13 @@ use std::num::NonZeroU8;
 
 use vigilmon_model::id::{IncidentId, MonitorId, ProjectId};
 use vigilmon_model::monitor::draft::HttpDraft;
-use vigilmon_model::monitor::{Known, MonitorDraft, Severity};
+use vigilmon_model::monitor::{MonitorDraft, Severity, ValidationContext};
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::quorum::Policy;
 use vigilmon_model::result::{Phases, Run};
 
 use super::*;
-use crate::incident::{Resolution, Scope, Subject, SystemFacts};
+use crate::incident::{Resolution, Scope, Subject, SystemDetails};
 use crate::notify::testkit::{route, routing};
 
 const REGIONS: [&str; 3] = ["ap", "eu", "us"];
@@ -52,9 +52,9 @@ impl History {
             regions: Some(REGIONS.map(str::to_owned).into()),
             ..MonitorDraft::default()
         };
-        let spec = draft.check(&Known::default()).unwrap();
+        let spec = draft.check(&ValidationContext::default()).unwrap();
         let monitor = Monitor::new(MonitorId::from_bytes([7; 16]), spec, at(0));
-        let check_hash = monitor.spec.meaning();
+        let check_hash = monitor.spec.check_hash();
         let mut results = Vec::new();
         for agent in 0..agents {
             for second in (u64::from(agent)..until).step_by(10) {
@@ -69,9 +69,9 @@ impl History {
                         monitor: monitor.id,
                         agent: AgentId::from_bytes([agent; 16]),
                         run: Run::Slot(at(second)),
-                        meaning: check_hash,
+                        check_hash,
                         started: at(second),
-                        took: Duration::ZERO,
+                        duration: Duration::ZERO,
                         lateness: Duration::ZERO,
                         outcome,
                         phases: Phases::default(),
@@ -252,7 +252,7 @@ fn results_are_applied_when_their_checks_end_even_in_the_next_batch() {
     let start = end.since(at(0)).as_secs() - 10;
     let mut history = History::new(start + 100, |_, t| t >= start);
     for one in history.between(start, start + 100) {
-        one.result.took = Duration::from_millis(9500);
+        one.result.duration = Duration::from_millis(9500);
     }
     assert_eq!(
         history.current(),
@@ -288,7 +288,7 @@ fn results_from_before_an_edit_of_the_check_count_until_the_edit() {
     history.monitor.spec.failures = NonZeroU8::new(3).unwrap();
     history
         .between(0, 500)
-        .for_each(|one| one.result.meaning = CheckHash(1));
+        .for_each(|one| one.result.check_hash = CheckHash(1));
     // The edit splits the four failures of the second outage.
     assert_eq!(history.current(), [(Scope::Global, 100, 121, Some(200))]);
 }
@@ -331,8 +331,8 @@ fn the_quorum_applies_to_the_regions_that_the_monitor_had_at_the_time() {
 fn a_quarantined_region_opens_no_regional_incident() {
     let mut history = History::new(2000, |agent, t| agent == 0 && (100..900).contains(&t));
     assert_eq!(history.current(), [(Scope::Regional, 100, 400, Some(900))]);
-    let subject = Subject::System(SystemFacts {
-        about: region(0).to_string(),
+    let subject = Subject::System(SystemDetails {
+        resource: region(0).to_string(),
         summary: String::new(),
         affected: Vec::new(),
         project: ProjectId::DEFAULT,
@@ -341,7 +341,7 @@ fn a_quarantined_region_opens_no_regional_incident() {
     let reason = Reason::new(ReasonCode::RegionQuarantined, "quarantined");
     let (scope, severity) = (Scope::System, Severity::Critical);
     let mut quarantine = Incident::new(id, scope, severity, subject, reason, at(100), at(130));
-    quarantine.named = vec![region(0)];
+    quarantine.affected_regions = vec![region(0)];
     quarantine.end(Resolution::Recovered, at(1200), at(1200));
     history.incidents.push(Arc::new(quarantine));
     assert_eq!(history.current(), []);

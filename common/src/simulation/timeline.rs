@@ -158,7 +158,7 @@ fn quarantine_changes(incidents: &[Arc<Incident>]) -> Vec<(Time, Change)> {
         let is_system = matches!(incident.subject, Subject::System(_));
         if is_system && incident.reason.code == ReasonCode::RegionQuarantined {
             // The incident of a blind region has the same code, but lists no region.
-            for region in &incident.named {
+            for region in &incident.affected_regions {
                 edges.push((incident.decided_at, true, region));
                 edges.extend(incident.resolved_at.map(|at| (at, false, region)));
             }

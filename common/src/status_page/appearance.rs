@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use vigilmon_model::problem::InvalidWord;
+use vigilmon_model::problem::InvalidKeyword;
 use vigilmon_model::text::excerpt;
 
 /// Largest logo, in bytes.
@@ -155,10 +155,10 @@ vigilmon_model::keyword_enum! {
 }
 
 impl std::str::FromStr for Language {
-    type Err = InvalidWord;
+    type Err = InvalidKeyword;
 
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        Self::from_name(&text.trim().to_ascii_lowercase()).ok_or_else(|| InvalidWord {
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
+        Self::from_name(&text.trim().to_ascii_lowercase()).ok_or_else(|| InvalidKeyword {
             value: text.to_owned(),
             allowed: "en, de, fr, es or zh",
         })

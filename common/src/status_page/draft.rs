@@ -94,7 +94,7 @@ impl<'a> EntryParts<'a> {
 }
 
 /// The context for validating a page.
-pub struct Known<'a> {
+pub struct ValidationContext<'a> {
     /// Resolves the name or ID of a monitor or heartbeat.
     pub watched: &'a dyn Fn(&str) -> Option<(MonitorId, Name)>,
     /// The coordinator's public URL, whose host cannot be a custom domain.
@@ -103,7 +103,7 @@ pub struct Known<'a> {
 
 impl StatusPageDraft {
     /// Validates the draft. The caller sets the ID, creation time and version.
-    pub fn check(&self, context: &Known<'_>) -> Result<StatusPage, Problems> {
+    pub fn check(&self, context: &ValidationContext<'_>) -> Result<StatusPage, Problems> {
         let mut problems = Problems::none();
         let public_url = Url::parse(context.public_url).ok();
         let slug = self.slug(public_url.as_ref(), &mut problems);
@@ -152,7 +152,7 @@ impl StatusPageDraft {
                 notify_after.subsec_millis() * 1_000_000,
             ),
             password: self.password.clone(),
-            posted: 0,
+            last_post_number: 0,
             created_at: Time::EPOCH,
             version: 0,
             project: ProjectId::DEFAULT,
@@ -193,7 +193,7 @@ impl StatusPageDraft {
         Some(slug)
     }
 
-    fn entries(&self, context: &Known<'_>, problems: &mut Problems) -> Vec<PageEntry> {
+    fn entries(&self, context: &ValidationContext<'_>, problems: &mut Problems) -> Vec<PageEntry> {
         let texts = self.monitors.iter().map(|text| text.trim());
         let texts: Vec<&str> = texts.filter(|text| !text.is_empty()).collect();
         if texts.is_empty() && !self.may_be_empty {
@@ -287,7 +287,7 @@ pub fn host_taken<'a>(
 fn entry(
     text: &str,
     follows_public_name: bool,
-    context: &Known<'_>,
+    context: &ValidationContext<'_>,
     problems: &mut Problems,
 ) -> Option<PageEntry> {
     let parts = EntryParts::of(text);

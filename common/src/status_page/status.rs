@@ -105,7 +105,7 @@ pub enum Inactivity {
 /// The status of an entry of a page.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct EntryStatus {
-    pub standing: PageEntryStatus,
+    pub status: PageEntryStatus,
     pub inactivity: Option<Inactivity>,
 }
 
@@ -115,20 +115,20 @@ impl EntryStatus {
     pub fn combined(members: &[Self]) -> Option<Self> {
         let active = members.iter().filter(|it| it.inactivity.is_none());
         let mut worst = *active
-            .max_by_key(|it| it.standing.status)
+            .max_by_key(|it| it.status.status)
             .or(members.first())?;
         let down = members
             .iter()
             .filter(|it| it.measured() == Some(PublicStatus::Down));
-        let since = |it: &Self| it.standing.since;
-        worst.standing.since = down.map(since).min().or(members.iter().map(since).max())?;
+        let since = |it: &Self| it.status.since;
+        worst.status.since = down.map(since).min().or(members.iter().map(since).max())?;
         Some(worst)
     }
 
     /// The status that counts toward that of the page. An inactive entry has none.
     #[must_use]
     pub fn measured(&self) -> Option<PublicStatus> {
-        self.inactivity.is_none().then_some(self.standing.status)
+        self.inactivity.is_none().then_some(self.status.status)
     }
 }
 

@@ -13,7 +13,7 @@ fn known(reference: &str) -> Option<(MonitorId, Name)> {
 }
 
 fn check(draft: &StatusPageDraft) -> Result<StatusPage, String> {
-    let known = Known {
+    let known = ValidationContext {
         watched: &known,
         public_url: "https://mon.example.com/",
     };
@@ -333,7 +333,7 @@ fn a_component_ends_with_its_last_exclusive_member() {
 #[test]
 fn a_component_has_the_worst_status_of_its_active_members() {
     let active = |status, since| EntryStatus {
-        standing: PageEntryStatus {
+        status: PageEntryStatus {
             status,
             since: Time::from_secs(since),
         },

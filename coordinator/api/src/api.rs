@@ -59,6 +59,7 @@ mod result;
 mod retry;
 pub mod rotation;
 pub mod route;
+mod server_info;
 mod server_settings;
 pub mod settings;
 mod sign_in;
@@ -67,7 +68,6 @@ pub mod status_page;
 mod status_page_draft;
 pub mod subjects;
 pub mod subscriber;
-mod surroundings;
 pub mod token;
 mod trust;
 pub mod uptime;
@@ -79,15 +79,15 @@ pub use error::{ApiError, Result, combine_problems, merge_problems, not_found};
 pub(crate) use method::Streaming;
 pub use method::{Method, Reply};
 pub(crate) use page::SIZE_MAX as PAGE_SIZE_MAX;
+pub use server_info::{Coordinators, Enrollment, ServerInfo};
 pub use server_settings::{ServerSettings, Setup};
-pub use surroundings::{Coordinators, Enrollment, Surroundings};
 pub use vigilmon_engine::engine::StreamPermit;
 
 pub use vigilmon_engine::engine::{
-    AgentView, Catalog, CatalogEntry, CheckRow, IncidentPlace, MonitorHistory, Object, PublicPage,
-    UptimeLately, Waiting, alphabetical, contains_folded,
+    AgentView, Catalog, CatalogEntry, CheckRow, IncidentCursor, MonitorHistory, Object,
+    PendingNotification, PublicPage, RecentUptimes, alphabetical, contains_folded,
 };
-pub use vigilmon_store::{DeliveryPlace, DeliveryRecord, DeliveryResult, RegionResult};
+pub use vigilmon_store::{DeliveryCursor, DeliveryRecord, DeliveryResult, RegionResult};
 
 /// The dependencies of the API layer.
 #[derive(Clone)]
@@ -100,7 +100,7 @@ pub struct Api {
     /// Validates channel settings and encrypts their secrets.
     pub channels: Arc<Checker>,
     /// The coordinator's environment, for diagnostics and join tokens.
-    pub surroundings: Surroundings,
+    pub server_info: ServerInfo,
     /// Ends open streams.
     pub stop: CancellationToken,
     /// Dashboard sessions and sign-in links.

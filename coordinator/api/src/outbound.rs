@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use vigilmon_common::proxy::ProxySettings;
 use vigilmon_engine::notify::{client_config, request_failure};
-use vigilmon_engine::smtp::Authorities;
+use vigilmon_engine::smtp::CaCertificates;
 use vigilmon_runtime::tls_failure::causes;
 
 /// A client that trusts `authorities` in addition to the system's CA certificates.
 pub fn client(
-    authorities: &Authorities,
+    authorities: &CaCertificates,
     timeout: Duration,
 ) -> anyhow::Result<reqwest::ClientBuilder> {
     Ok(reqwest::Client::builder()

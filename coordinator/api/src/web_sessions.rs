@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::time::Time;
-use vigilmon_common::web_session::{self, Attempts, LinkRefused};
+use vigilmon_common::web_session::{self, Attempts, LinkRejection};
 use vigilmon_engine::engine::Handle;
 use vigilmon_runtime::random;
 use vigilmon_store::{ApiTokenRecord, Role, token};
@@ -104,7 +104,7 @@ impl WebSessions {
     }
 
     /// Validates a link without consuming it.
-    pub fn look(&self, secret: &str, now: Time) -> Result<(), LinkRefused> {
+    pub fn look(&self, secret: &str, now: Time) -> Result<(), LinkRejection> {
         self.lock().web_sessions.look(&token::digest(secret), now)
     }
 
@@ -115,7 +115,7 @@ impl WebSessions {
     }
 
     /// Consumes a link, starts a session and returns the session's secret.
-    pub fn follow(&self, secret: &str, now: Time) -> Result<String, LinkRefused> {
+    pub fn follow(&self, secret: &str, now: Time) -> Result<String, LinkRejection> {
         let permissions = self
             .lock()
             .web_sessions

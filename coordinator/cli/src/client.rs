@@ -40,7 +40,7 @@ impl Interceptor for Bearer {
     }
 }
 
-type Authorised = InterceptedService<Channel, Bearer>;
+type Authorized = InterceptedService<Channel, Bearer>;
 
 #[derive(Clone)]
 pub(crate) struct Client {

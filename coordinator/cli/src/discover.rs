@@ -242,10 +242,10 @@ impl<'a> Discovery<'a> {
             self.is_starting = false;
             self.log(report);
         }
-        let started = clock::by_timers().into_std();
+        let started = clock::tokio_now().into_std();
         let objects = source.list().await;
         let (listing, now) = (
-            started..clock::by_timers().into_std(),
+            started..clock::tokio_now().into_std(),
             jiff::Timestamp::now(),
         );
         let Listing { mut objects, notes } =

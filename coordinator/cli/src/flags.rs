@@ -247,14 +247,14 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
             .action(ArgAction::Append),
         ValueType::Count(_) => arg.value_parser(value_parser!(u32)),
         // This flag always has a value, so the value may be a separate argument.
-        ValueType::Truth(_) if flag.value_name() == "on|off" => {
-            arg.value_parser(|text: &str| scalar::truth(text).map_err(|_| "use on or off"))
+        ValueType::Boolean(_) if flag.value_name() == "on|off" => {
+            arg.value_parser(|text: &str| scalar::parse_bool(text).map_err(|_| "use on or off"))
         }
-        ValueType::Truth(_) => arg
+        ValueType::Boolean(_) => arg
             .num_args(0..=1)
             .require_equals(true)
             .default_missing_value("true")
-            .value_parser(scalar::truth),
+            .value_parser(scalar::parse_bool),
         ValueType::Word(words, _) if words.remedy.is_none() => arg
             .value_parser(PossibleValuesParser::new(words.list()))
             .hide_possible_values(true)
@@ -267,7 +267,7 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
         | ValueType::Labels(_)
         | ValueType::Matchers(_)
         | ValueType::RequestHeaders(_)
-        | ValueType::AnswerHeaders(_)
+        | ValueType::ResponseHeaders(_)
         | ValueType::Pairs(_)
         | ValueType::Secrets(_)
         | ValueType::Steps(_) => arg.action(ArgAction::Append),
@@ -346,7 +346,7 @@ impl<M: FromFlags> Flags<M> {
             let mut supporting = kinds::<M>().filter(|one| one.key(flag.id()).is_some());
             let key = match (&kind, supporting.next()) {
                 (Some(kind), Some(other)) => kind.key(flag.id()).ok_or_else(|| {
-                    let message = format!("{name}: not an option of {}", kind.table.what);
+                    let message = format!("{name}: not an option of {}", kind.table.noun);
                     let supporting = std::iter::once(other).chain(supporting);
                     let supporting: Vec<String> = supporting.map(|one| one.flag()).collect();
                     // The key `to` of an email channel, for example, has the flag `--email`.
@@ -424,7 +424,7 @@ impl<M: FromFlags> Flags<M> {
                 parsed.set(field, Ok(spans.collect()));
             }
             ValueType::Count(field) => parsed.set(field, Ok(self.one(id))),
-            ValueType::Truth(field) => parsed.set(field, Ok(self.one(id))),
+            ValueType::Boolean(field) => parsed.set(field, Ok(self.one(id))),
             ValueType::Regions(field) => parsed.set(field, Ok(all())),
             ValueType::Texts(field) | ValueType::Names(field) | ValueType::Events(field) => {
                 parsed.set(field, Ok(list()));
@@ -441,7 +441,7 @@ impl<M: FromFlags> Flags<M> {
                     .mask
                     .extend(fields.paths().map(|path| format!("{}{path}", M::WITHIN)));
             }
-            ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
+            ValueType::RequestHeaders(field) | ValueType::ResponseHeaders(field) => {
                 parsed.set(field, parse_all(&all(), |text| header(name, text)));
             }
             ValueType::Steps(field) => {

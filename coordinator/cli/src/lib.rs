@@ -65,7 +65,7 @@ pub(crate) struct ArgumentsOf<C: clap::Subcommand> {
         global = true,
         help_heading = context::GLOBAL,
         hide_env = true,
-        value_parser = vigilmon_common::scalar::truth,
+        value_parser = vigilmon_common::scalar::parse_bool,
         env = "VIGILMON_NO_COLOR"
     )]
     no_color: bool,
@@ -108,7 +108,7 @@ fn lookalike(arguments: impl Iterator<Item = String>, error_text: &str) -> Optio
         if error_text.contains("(U+") || error_text.contains(&format!("`{}`", one.character)) {
             return None;
         }
-        let remedy = match (at, one.meant) {
+        let remedy = match (at, one.replacement) {
             (0, Some('-')) => "use `--`".to_owned(),
             _ => one.remedy(),
         };

@@ -181,7 +181,7 @@ fn print_stderr(prefix: &str, text: &str) {
         terminal_width(std::io::stderr()),
     ) {
         if telemetry::is_queued() {
-            terminal::complain(&format!("{}\n", strip_str(&line)));
+            terminal::print_error(&format!("{}\n", strip_str(&line)));
         } else {
             eprintln!("{line}");
         }

@@ -217,7 +217,7 @@ fn type_name<M>(value: &ValueType<M>) -> &'static str {
         ValueType::Duration(_) => "duration",
         ValueType::Durations(_) => "list of durations",
         ValueType::Count(_) => "integer",
-        ValueType::Truth(_) => "boolean",
+        ValueType::Boolean(_) => "boolean",
         ValueType::Words(..)
         | ValueType::Events(_)
         | ValueType::Texts(_)
@@ -227,7 +227,7 @@ fn type_name<M>(value: &ValueType<M>) -> &'static str {
         ValueType::Labels(_)
         | ValueType::Matchers(_)
         | ValueType::RequestHeaders(_)
-        | ValueType::AnswerHeaders(_)
+        | ValueType::ResponseHeaders(_)
         | ValueType::Pairs(_) => "map of strings",
         ValueType::Secrets(_) => "map of secrets",
         ValueType::Steps(_) | ValueType::HttpSteps(_) => "list of maps",
@@ -258,7 +258,7 @@ fn key_tables<M: Default>(
     for key in table.keys {
         let default = match &key.value {
             _ if key.required => "required",
-            ValueType::Truth(_) => "false",
+            ValueType::Boolean(_) => "false",
             _ => key.documented_default().unwrap_or_default(),
         };
         let alias = key.also.map(|alias| format!(" (or `{alias}`)"));

@@ -16,7 +16,7 @@ use vigilmon_common::monitor::web_login_defect;
 use vigilmon_common::name::{InvalidName, Name};
 use vigilmon_common::notify::channel::Sealed;
 use vigilmon_common::notify::email::addresses;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::text::excerpt;
 use vigilmon_store::secret::SecretKey;
@@ -143,7 +143,7 @@ impl Checker {
             );
         }
         if to.is_empty() || to.len() > RECIPIENTS_MAX {
-            let message = format!("has {}", counted(to.len(), "recipient"));
+            let message = format!("has {}", pluralize(to.len(), "recipient"));
             problems.add(
                 "email.to",
                 message,

@@ -61,7 +61,7 @@ impl DemoSite {
     }
 
     /// Restores the site for an individually broken region, or for all if `None`.
-    pub fn mend_for(&self, region: Option<&Region>) {
+    pub fn repair_for(&self, region: Option<&Region>) {
         let mut broken = self.lock();
         match region {
             Some(region) => {
@@ -141,11 +141,11 @@ mod tests {
         site.break_for(Some(region.clone()));
         assert!(broken_for(us_east));
         assert!(!broken_for(eu_west) && !broken_for("curl/8"));
-        site.mend_for(Some(&region));
+        site.repair_for(Some(&region));
         assert!(!broken_for(us_east));
         site.break_for(None);
         assert!(broken_for(eu_west) && broken_for("curl/8"));
-        site.mend_for(None);
+        site.repair_for(None);
         assert_eq!(site.broken(), Broken::default());
     }
 }

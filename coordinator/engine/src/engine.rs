@@ -33,7 +33,7 @@ mod jumps;
 mod mailings;
 mod maintenance;
 mod notifier;
-mod older_marks;
+mod older_uptime_marks;
 mod owner;
 mod pending_commit;
 mod projects;
@@ -51,15 +51,15 @@ mod tests;
 mod trust;
 mod uptime;
 
-pub use command::{Actor, Arrival, CommandError, Object, check_etag};
+pub use command::{Actor, CommandError, ConnectingAgent, Object, check_etag};
 pub use configuration::{
-    Configuration, DesiredConfiguration, DesiredMonitors, MonitorOutline, Plan, PlanExtras, Save,
-    WantedChannel, WantedRegion,
+    Configuration, DesiredChannel, DesiredConfiguration, DesiredMonitors, DesiredRegion,
+    MonitorOutline, Plan, PlanExtras, Save,
 };
 pub use context::{NoopNotifier, Notifier};
 pub use directory::{
     AgentState, AgentView, CREATED_BY, Catalog, CatalogEntry, Directory, Key, Labeled, PingTarget,
-    PublicPage, RegionCount, SlugRefusal, alphabetical, contains_folded,
+    PublicPage, RegionCount, SlugRejection, alphabetical, contains_folded,
 };
 pub use dispatch::{SESSION_QUEUE, ToAgent};
 pub use events::{WatchError, Watcher};
@@ -67,10 +67,10 @@ pub use fleet::{
     CREATED_BY_SLUG_MAX, NewApiToken, NewInvitation, OVERLAP_MAX, RegionSettings, UserAccess,
 };
 pub use handle::{
-    AlertingFault, BlockedChannel, CheckRow, CheckTarget, HandedOver, Handle, IncidentPlace,
-    Measured, MonitorHistory, ProjectSummary, SimulationPermit, UptimeLately, Watched,
+    AlertingFault, BlockedChannel, CheckRow, CheckTarget, Handle, IncidentCursor, MonitorHistory,
+    ObjectiveResults, ProjectSummary, RecentUptimes, SimulationPermit, SubmittedResults, Watched,
 };
-pub use heartbeats::{InFlightPing, IntakeStatus, PingRefusal, PingRequest};
+pub use heartbeats::{InFlightPing, IntakeStatus, PingRejection, PingRequest};
 pub use incoming::IncomingError;
 pub(crate) use mailings::{EmailResult, SubscriberEmail};
 pub use mailings::{MailingStatus, StalledPage};
@@ -79,4 +79,4 @@ pub use statuses::{HeartbeatStatuses, MonitorReadings, MonitorStatuses, StatusCa
 pub use trust::{StreamPermit, Throttled};
 pub use vigilmon_common::status_page::PageEntryStatus;
 
-pub use crate::notify::Waiting;
+pub use crate::notify::PendingNotification;

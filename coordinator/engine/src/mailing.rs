@@ -90,8 +90,8 @@ impl MailingSender {
             let is_broken = session.take_if(|it| it.is_broken()).is_some();
             backoff = match result {
                 EmailResult::Unavailable(_) => (backoff * 2).clamp(BACKOFF_MIN, BACKOFF_MAX),
-                EmailResult::Answered(Outcome::Deferred, _) if is_broken => BACKOFF_MIN,
-                EmailResult::Answered(..) | EmailResult::Withdrawn => Duration::ZERO,
+                EmailResult::Responded(Outcome::Deferred, _) if is_broken => BACKOFF_MIN,
+                EmailResult::Responded(..) | EmailResult::Withdrawn => Duration::ZERO,
             };
             self.engine.finish_subscriber_email(email, result).await;
             if !backoff.is_zero() {
@@ -106,7 +106,7 @@ impl MailingSender {
         session: &mut Option<Session<'a>>,
         email: &SubscriberEmail,
     ) -> EmailResult {
-        let rejected = |error: String| EmailResult::Answered(Outcome::Rejected, error);
+        let rejected = |error: String| EmailResult::Responded(Outcome::Rejected, error);
         let Ok(to) = email.subscriber.email.as_str().parse::<Address>() else {
             return rejected("the recipient's address is invalid".to_owned());
         };
@@ -127,14 +127,14 @@ impl MailingSender {
             return EmailResult::Withdrawn;
         }
         match session.send_one(&self.from.email, &to, &message).await {
-            Ok(()) => EmailResult::Answered(Outcome::Sent, String::new()),
+            Ok(()) => EmailResult::Responded(Outcome::Sent, String::new()),
             Err(SendError::Server(failure)) => EmailResult::Unavailable(redact(&failure.text)),
             Err(SendError::Email(failure)) => {
                 let outcome = match failure.kind == FailureKind::Permanent {
                     true => Outcome::Rejected,
                     false => Outcome::Deferred,
                 };
-                EmailResult::Answered(outcome, redact(&failure.text))
+                EmailResult::Responded(outcome, redact(&failure.text))
             }
         }
     }
@@ -159,10 +159,10 @@ fn log(email: &SubscriberEmail, result: &EmailResult) {
     let job = email.job.as_ref();
     let event = job.map_or("confirmation", |job| job.event.as_str());
     match result {
-        EmailResult::Answered(Outcome::Sent, _) => {
+        EmailResult::Responded(Outcome::Sent, _) => {
             tracing::debug!(status_page, subscriber, event, "subscriber email sent");
         }
-        EmailResult::Answered(_, error) | EmailResult::Unavailable(error) => {
+        EmailResult::Responded(_, error) | EmailResult::Unavailable(error) => {
             tracing::warn!(
                 status_page,
                 subscriber,

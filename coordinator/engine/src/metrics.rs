@@ -314,8 +314,8 @@ impl Metrics {
     }
 
     /// Records the duration of a batch.
-    pub fn committed(&self, took: Duration) {
-        self.commit.observe(took.as_secs_f64());
+    pub fn committed(&self, duration: Duration) {
+        self.commit.observe(duration.as_secs_f64());
     }
 
     /// Encodes the metrics as OpenMetrics.

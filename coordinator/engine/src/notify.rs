@@ -23,7 +23,7 @@ mod webhook;
 mod worker;
 
 pub use attempt::{Senders, Untrusted};
-pub use mailbox::{Sender, Waiting, channel};
+pub use mailbox::{PendingNotification, Sender, channel};
 pub use post::failure::of_request as request_failure;
 pub use post::trust::client_config;
 pub use worker::{Channels, Options, SendersSlot, Worker};

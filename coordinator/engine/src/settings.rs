@@ -9,7 +9,7 @@ use vigilmon_common::redact::Secret;
 use vigilmon_common::server_settings::{StoredSettings, StoredSmtp, parse_public_url};
 use vigilmon_store::secret::SecretKey;
 
-use crate::smtp::{Authorities, Hello, Sessions, Smtp, URL_FIELD};
+use crate::smtp::{CaCertificates, Hello, Sessions, Smtp, URL_FIELD};
 
 /// The maximum length of the SMTP URL and of the sender, in bytes.
 const SMTP_TEXT_MAX: usize = 2048;
@@ -23,7 +23,7 @@ pub struct Configured {
     pub smtp: Option<Smtp>,
     /// `--smtp-hello` and `--smtp-ca-file`, for a stored SMTP server. `smtp` already has them.
     pub smtp_hello: Option<Hello>,
-    pub smtp_authorities: Authorities,
+    pub smtp_authorities: CaCertificates,
     /// The networks of `--allow-net`.
     pub allow_net: Option<AddressPolicy>,
     /// Whether private networks are allowed if nothing is stored.

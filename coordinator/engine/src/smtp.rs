@@ -15,7 +15,7 @@ mod session;
 #[cfg(test)]
 pub(crate) mod testkit;
 
-pub use relay::{Authorities, Encryption, Hello, Server, Smtp, URL_FIELD};
+pub use relay::{CaCertificates, Encryption, Hello, Server, Smtp, URL_FIELD};
 use session::CONNECTION_FAILED;
 pub(crate) use session::{NEEDS_UTF8, Replies, SendError, Session};
 pub use session::{PASSWORDS_DISABLED_ADVICE, Sessions};

@@ -189,7 +189,7 @@ impl Texts {
         match entry.inactivity {
             Some(Inactivity::Paused) => &self.paused,
             Some(Inactivity::NeverPinged) => &self.never_pinged,
-            None => self.status(entry.standing.status),
+            None => self.status(entry.status.status),
         }
     }
 

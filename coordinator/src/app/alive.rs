@@ -8,9 +8,9 @@ use tokio_util::sync::CancellationToken;
 use vigilmon_api::outbound;
 use vigilmon_common::proxy::{Bypass, ProxySettings};
 use vigilmon_engine::engine::{AlertingFault, Handle};
-use vigilmon_engine::smtp::Authorities;
+use vigilmon_engine::smtp::CaCertificates;
 
-use crate::options::Alive;
+use crate::options::DeadMansSwitch;
 
 /// The timeout of the self-check, and of the request.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -21,10 +21,10 @@ const CRASH_DELAY_MAX: Duration = Duration::from_secs(30);
 /// Runs until `stop` is cancelled. The operator configures the URL, so the address policy does not
 /// apply.
 pub(super) async fn run(
-    alive: Alive,
+    alive: DeadMansSwitch,
     follows_unclean_shutdown: bool,
     proxy: ProxySettings,
-    authorities: Authorities,
+    authorities: CaCertificates,
     engine: Handle,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {

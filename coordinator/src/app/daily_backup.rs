@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::task::spawn_blocking;
 use vigilmon_common::fleet::backup_failing;
-use vigilmon_common::fleet::stages::Stage;
+use vigilmon_common::fleet::stages::ThresholdStatus;
 use vigilmon_engine::engine::Handle;
 use vigilmon_store::backup::automatic::{AutoBackups, Failure};
 
@@ -33,7 +33,7 @@ pub(super) async fn run(backups: Option<Arc<AutoBackups>>, engine: Handle) -> an
     }
 }
 
-async fn back_up(backups: &Arc<AutoBackups>, engine: &Handle) -> anyhow::Result<Stage> {
+async fn back_up(backups: &Arc<AutoBackups>, engine: &Handle) -> anyhow::Result<ThresholdStatus> {
     let checkpoint = async {
         let pings_until = engine.checkpoint_heartbeats().await?;
         engine.checkpoint_uptime().await?;

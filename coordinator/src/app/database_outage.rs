@@ -8,7 +8,7 @@ use tokio::sync::Mutex;
 use vigilmon_common::cluster::Identity;
 use vigilmon_common::notify::delivery::EXPIRY;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::storage::outage::{AlertState, Outage};
+use vigilmon_common::storage::outage::{AlertState, StoreOutage};
 use vigilmon_common::storage::outage_protocol::{Cause, Effect, Input, OutageProtocol, PeerStatus};
 use vigilmon_common::storage::timers::StallTimer;
 use vigilmon_engine::engine::Handle;
@@ -30,7 +30,7 @@ const TICK_INTERVAL: Duration = Duration::from_millis(100);
 /// The input for a database error while no working leader is known.
 pub(super) fn database_failed(error: &DatabaseError) -> Input {
     Input::DatabaseFailed(match error {
-        DatabaseError::Refused(_) => Cause::Permanent(error.to_string()),
+        DatabaseError::Rejected(_) => Cause::Permanent(error.to_string()),
         _ => Cause::Transient(error.to_string()),
     })
 }
@@ -127,7 +127,7 @@ impl OutageTracker {
         })
     }
 
-    fn notify(&mut self, outage: Outage, reason: &str, is_certain: bool) {
+    fn notify(&mut self, outage: StoreOutage, reason: &str, is_certain: bool) {
         let Some(recipients) = self.recipients() else {
             return self.alert.set(outage, AlertState::Known);
         };
@@ -169,7 +169,7 @@ impl OutageTracker {
         {
             self.alert.adopt_restored(recipients);
         }
-        if let Some(stored) = Outage::find_open(state.incidents.values()) {
+        if let Some(stored) = StoreOutage::find_open(state.incidents.values()) {
             self.alert.set(stored, AlertState::Known);
         }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use vigilmon_common::fleet::stages::{self, Reported};
 use vigilmon_common::storage::disk::MinFree;
-use vigilmon_common::storage::outage::Outage;
+use vigilmon_common::storage::outage::StoreOutage;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::Handle;
 use vigilmon_store::disk_space::DiskSpace;
@@ -42,7 +42,7 @@ pub(super) async fn watch(directory: PathBuf, min: MinFree, engine: Handle) -> a
 pub(super) struct OutageMarker<'a>(pub(super) &'a Path);
 
 impl OutageMarker<'_> {
-    pub(super) fn set(&self, Outage { id, since }: Outage) {
+    pub(super) fn set(&self, StoreOutage { id, since }: StoreOutage) {
         let path = self.0.join(format!("{MARKER}.{}_{id}", since.as_millis()));
         let renamed = self
             .reset()
@@ -53,7 +53,7 @@ impl OutageMarker<'_> {
     }
 
     /// Returns the recorded outage, if there is one.
-    pub(super) fn get(&self) -> io::Result<Option<Outage>> {
+    pub(super) fn get(&self) -> io::Result<Option<StoreOutage>> {
         Ok(self.find()?.map(|(_, outage)| outage))
     }
 
@@ -71,7 +71,7 @@ impl OutageMarker<'_> {
         Ok(())
     }
 
-    fn find(&self) -> io::Result<Option<(PathBuf, Outage)>> {
+    fn find(&self) -> io::Result<Option<(PathBuf, StoreOutage)>> {
         for entry in fs::read_dir(self.0)? {
             let path = entry?.path();
             if let Some(outage) = path.extension().and_then(|it| parse_outage(it.to_str()?))
@@ -85,14 +85,13 @@ impl OutageMarker<'_> {
 }
 
 /// Parses `MILLIS_ID`. Older versions wrote only the time, and derived the ID from it.
-fn parse_outage(text: &str) -> Option<Outage> {
+fn parse_outage(text: &str) -> Option<StoreOutage> {
     let (millis, id) = text.split_once('_').unwrap_or((text, ""));
     let since = Time::from_millis(millis.parse().ok()?);
     Some(
         id.parse()
-            .map_or(Outage::new(since.as_millis(), since), |id| Outage {
-                id,
-                since,
+            .map_or(StoreOutage::new(since.as_millis(), since), |id| {
+                StoreOutage { id, since }
             }),
     )
 }

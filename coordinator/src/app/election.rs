@@ -17,7 +17,7 @@ use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
-use vigilmon_common::cluster::{Identity, LEASE, Listed, Member, RENEW_EVERY, Step};
+use vigilmon_common::cluster::{CoordinatorRecord, Identity, LEASE, Member, RENEW_EVERY, Step};
 use vigilmon_common::storage::outage_protocol::{Alert, Cause, Input, OutageProtocol};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::supervisor::Policy;
@@ -327,7 +327,7 @@ impl Election {
     }
 
     /// Registers this coordinator as running, and returns all coordinators.
-    async fn announce(&self) -> Result<Vec<Listed>, DatabaseError> {
+    async fn announce(&self) -> Result<Vec<CoordinatorRecord>, DatabaseError> {
         self.membership.announce(&self.me, self.since).await?;
         let members = self.membership.members().await?;
         self.process.dispatcher.set_members(&members);
@@ -454,7 +454,7 @@ async fn prepare(
             if DataDir::has_stores(process.data_dir.path()) && !membership.has_state().await? {
                 let text = "it is empty, but the data directory contains a store; specify the URL that \
                      you passed to `vigilmon-coordinator copy`, or a different --data";
-                return Err(DatabaseError::Refused(text.to_owned()));
+                return Err(DatabaseError::Rejected(text.to_owned()));
             }
             membership.offer_keys(keys).await?;
             Ok((own, membership.read().await?))

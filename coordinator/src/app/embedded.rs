@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use async_trait::async_trait;
-use vigilmon_common::cluster::{Identity, Listed, Member};
+use vigilmon_common::cluster::{CoordinatorRecord, Identity, Member};
 use vigilmon_common::id::Epoch;
-use vigilmon_common::storage::outage::{AlertState, Outage};
+use vigilmon_common::storage::outage::{AlertState, StoreOutage};
 use vigilmon_common::storage::timers::StallTimer;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::Handle;
@@ -47,7 +47,7 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
     process.data_dir.check_no_backups_await_restore()?;
     let keys = match &process.options.keys {
         // New keys could not decrypt the stored secrets, and no agent would trust them.
-        Some(folder) if has_stores => Keys::required(folder)?,
+        Some(key_directory) if has_stores => Keys::required(key_directory)?,
         None if has_stores => Keys::reopen(process.data_dir.path())?,
         _ => Keys::open(process.keys_dir())?,
     };
@@ -159,7 +159,8 @@ async fn notify_failure(mut alert: OutageAlert, engine: &Handle, senders: &Sende
             engine.outage_routing(),
             senders.current(),
         );
-        let opened = Outage::new(now.as_millis(), now).open(&failure.to_string(), &routing, now);
+        let opened =
+            StoreOutage::new(now.as_millis(), now).open(&failure.to_string(), &routing, now);
         alert.notify(opened, Recipients { routing, senders }, SEND_TIMEOUT);
     }
     if tokio::time::timeout(SEND_TIMEOUT, alert.flush())
@@ -178,8 +179,8 @@ struct Standalone {
 
 #[async_trait]
 impl Coordinators for Standalone {
-    async fn list(&self) -> anyhow::Result<Vec<Listed>> {
-        Ok(vec![Listed {
+    async fn list(&self) -> anyhow::Result<Vec<CoordinatorRecord>> {
+        Ok(vec![CoordinatorRecord {
             member: self.me.clone(),
             leads: true,
             since: self.since,

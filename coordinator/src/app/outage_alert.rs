@@ -9,9 +9,9 @@ use tokio::task::{AbortHandle, JoinHandle, JoinSet, spawn_blocking};
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::Incident;
 use vigilmon_common::notify::delivery::EXPIRY;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::OutboxEntry;
-use vigilmon_common::storage::outage::{self, AlertState, Outage};
+use vigilmon_common::storage::outage::{self, AlertState, StoreOutage};
 use vigilmon_common::storage::outage_protocol::Alert;
 use vigilmon_engine::engine::Handle;
 use vigilmon_engine::notify::Senders;
@@ -33,7 +33,7 @@ pub(super) struct OutageAlert {
     /// What this process has notified, and must resolve unless a leader does.
     unstored: Option<(Incident, Recipients)>,
     /// The outage that an earlier process notified, until it becomes `unstored`.
-    restored: Option<Outage>,
+    restored: Option<StoreOutage>,
     last_ended: Option<IncidentId>,
     sending: JoinSet<()>,
     /// The task in `sending` for the alert. Another one may still be retrying an earlier resolution.
@@ -57,7 +57,7 @@ impl OutageAlert {
         }
     }
 
-    pub(super) fn outage(&self) -> Option<Outage> {
+    pub(super) fn outage(&self) -> Option<StoreOutage> {
         Some(self.process.dispatcher.outage()?.0)
     }
 
@@ -76,7 +76,7 @@ impl OutageAlert {
     }
 
     /// Sets the current outage, unless one has been notified.
-    pub(super) fn set(&self, outage: Outage, state: AlertState) {
+    pub(super) fn set(&self, outage: StoreOutage, state: AlertState) {
         if !self.is_notified() {
             self.process.dispatcher.set_outage(Some((outage, state)));
         }
@@ -87,7 +87,7 @@ impl OutageAlert {
         self.is_stopped.send_replace(is_stopped);
     }
 
-    /// Sends the notifications of an incident from [`Outage::open`] in the background, for up to `limit`.
+    /// Sends the notifications of an incident from [`StoreOutage::open`] in the background, for up to `limit`.
     pub(super) fn notify(
         &mut self,
         (incident, entries): (Incident, Vec<OutboxEntry>),
@@ -96,8 +96,8 @@ impl OutageAlert {
     ) {
         tracing::error!(reason = %incident.reason, "notifying the channels of a store outage");
         let (id, since) = (incident.id, incident.started_at);
-        self.set(Outage { id, since }, AlertState::Notified);
-        self.set_marker(Outage { id, since });
+        self.set(StoreOutage { id, since }, AlertState::Notified);
+        self.set_marker(StoreOutage { id, since });
         self.set_stopped(true);
         self.opening = Some(self.send(entries, to.clone(), self.is_stopped.subscribe(), limit));
         self.unstored = Some((incident, to));
@@ -127,7 +127,7 @@ impl OutageAlert {
         }
     }
 
-    fn set_marker(&mut self, outage: Outage) {
+    fn set_marker(&mut self, outage: StoreOutage) {
         let directory = self.process.data_dir.path().to_owned();
         self.marking = Some(spawn_blocking(move || OutageMarker(&directory).set(outage)));
     }

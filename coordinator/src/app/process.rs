@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use url::Url;
 use vigilmon_api::api::Setup;
 use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::cluster::{Identity, Member, Moment};
+use vigilmon_common::cluster::{ClockReading, Identity, Member};
 use vigilmon_common::public_url::{self, BasePath};
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::time::Time;
@@ -39,7 +39,7 @@ use vigilmon_web::hosts::Hosts;
 
 use super::certificates::Expiry;
 use super::listeners::{Listeners, listen};
-use super::{LeaderState, Local, run_marker};
+use super::{LeaderState, UpOptions, run_marker};
 use crate::forward::{Dispatcher, Proof};
 use crate::http::{HttpServer, Readiness};
 use crate::listener::{ConnectionLimit, LimitedListener, Listener};
@@ -51,7 +51,7 @@ const DEMO_PORT: u16 = 8442;
 
 pub(super) struct Process {
     pub(super) options: Options,
-    pub(super) local: Local,
+    pub(super) local: UpOptions,
     pub(super) clock: SharedClock,
     pub(super) data_dir: DataDir,
     /// When this process started, if the previous one did not shut down cleanly.
@@ -86,11 +86,11 @@ impl Process {
     /// Opens the data directory and binds the ports, without serving requests yet.
     pub(super) async fn open(
         mut options: Options,
-        local: Local,
+        local: UpOptions,
         clock: SharedClock,
     ) -> anyhow::Result<(Self, Listeners)> {
         let data_dir = DataDir::open(&options.data)?;
-        let unclean_start = run_marker::is_left_in(data_dir.path()).then(|| clock.now());
+        let unclean_start = run_marker::exists_in(data_dir.path()).then(|| clock.now());
         if options.has_default_min_free
             && let Ok(disk) = DiskSpace::measure(data_dir.path())
         {
@@ -101,7 +101,7 @@ impl Process {
         let from_flags = configured_settings(&options, &local, http)?;
         let settings = from_flags.defaults();
         let public_url = settings.public_url.clone();
-        for doubt in public_url::doubts(&public_url).as_slice() {
+        for doubt in public_url::url_warnings(&public_url).as_slice() {
             tracing::warn!(%doubt, "links to the web UI may not work");
         }
         vigilmon_runtime::proxy::log_settings(&options.proxy, "notifications");
@@ -185,8 +185,8 @@ impl Process {
         )
     }
 
-    pub(super) fn moment(&self) -> Moment {
-        Moment {
+    pub(super) fn moment(&self) -> ClockReading {
+        ClockReading {
             wall: self.clock.now(),
             monotonic: self.clock.monotonic(),
         }
@@ -342,7 +342,7 @@ async fn serve_demo(servers: &Supervisor) -> anyhow::Result<(DemoSite, SocketAdd
 
 fn configured_settings(
     options: &Options,
-    local: &Local,
+    local: &UpOptions,
     http: SocketAddr,
 ) -> Result<Configured, url::ParseError> {
     let certificate = options.http_certificate.as_ref();

@@ -20,7 +20,7 @@ use super::Process;
 const FILE: &str = "running";
 
 /// Whether the previous process left the file. Call it once the data directory is locked.
-pub(super) fn is_left_in(directory: &Path) -> bool {
+pub(super) fn exists_in(directory: &Path) -> bool {
     let is_left = directory.join(FILE).exists();
     if is_left {
         tracing::warn!("the previous run did not shut down cleanly");

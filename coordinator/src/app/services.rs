@@ -19,7 +19,7 @@ use vigilmon_web::hosts::Hosts;
 use super::process::Process;
 use crate::forward::Services;
 use crate::grpc::agent::AgentSessions;
-use crate::grpc::{self, Api, Coordinators, Enrollment, Surroundings};
+use crate::grpc::{self, Api, Coordinators, Enrollment, ServerInfo};
 use crate::http::demo::Demo;
 use crate::http::{self, Pings, PublicPages, Routes, Site};
 
@@ -96,7 +96,7 @@ impl ServiceBuilder {
             public_url: settings.link_base().into(),
             key: self.key.clone(),
             channels: Arc::clone(&site.channels),
-            surroundings: Surroundings {
+            server_info: ServerInfo {
                 smtp: settings.smtp.clone(),
                 sign_up: settings.sign_up,
                 http_connections: Some(http_connections()),

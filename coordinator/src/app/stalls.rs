@@ -7,7 +7,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use vigilmon_common::notify::delivery::EXPIRY;
-use vigilmon_common::storage::outage::{Outage, Recovery};
+use vigilmon_common::storage::outage::{Recovery, StoreOutage};
 use vigilmon_common::storage::timers::{PROBE_INTERVAL, StallTimer};
 use vigilmon_engine::engine::Handle;
 use vigilmon_engine::notify::SendersSlot;
@@ -100,7 +100,7 @@ impl<'a> StallDetector<'a> {
         let since = now - lasted - PROBE_INTERVAL;
         let outage = alert
             .outage()
-            .unwrap_or(Outage::new(since.as_millis(), since));
+            .unwrap_or(StoreOutage::new(since.as_millis(), since));
         let opened = outage.open_stalled(&self.pending, lasted, &routing, now);
         let senders = self.senders.current();
         alert.notify(opened, Recipients { routing, senders }, EXPIRY);

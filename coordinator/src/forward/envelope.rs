@@ -22,7 +22,7 @@ use http::uri::{Authority, PathAndQuery, Scheme};
 use http::{HeaderValue, StatusCode, Uri, Version};
 use subtle::ConstantTimeEq;
 use vigilmon_common::cluster::Identity;
-use vigilmon_common::storage::outage::{AlertState, Outage};
+use vigilmon_common::storage::outage::{AlertState, StoreOutage};
 use vigilmon_common::storage::outage_protocol::PeerStatus;
 use vigilmon_common::time::Time;
 use vigilmon_store::secret::SecretKey;
@@ -38,6 +38,7 @@ const OUTAGE: &str = "vigilmon-outage";
 /// The response header of a probed coordinator that forwards to a leader.
 const FORWARDS: &str = "vigilmon-forwards";
 
+/// The type of a forwarded request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Kind {
     Grpc,
@@ -167,10 +168,10 @@ pub(super) fn peer_status<B>(
     })
 }
 
-fn decode_outage(header: &HeaderValue) -> Option<(Outage, AlertState)> {
+fn decode_outage(header: &HeaderValue) -> Option<(StoreOutage, AlertState)> {
     let (id, since, state): (&str, _, _) = serde_json::from_slice(header.as_bytes()).ok()?;
     let (id, since) = (id.parse().ok()?, Time::from_millis(since));
-    Some((Outage { id, since }, state))
+    Some((StoreOutage { id, since }, state))
 }
 
 fn encode_identity(Identity { name, address }: &Identity) -> String {

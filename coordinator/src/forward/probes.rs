@@ -7,7 +7,7 @@ use axum::extract::Request;
 use axum::response::Response;
 use futures_util::future::BoxFuture;
 use vigilmon_common::cluster::handover::Endpoints;
-use vigilmon_common::cluster::{Identity, Listed};
+use vigilmon_common::cluster::{CoordinatorRecord, Identity};
 use vigilmon_common::storage::outage_protocol::PeerStatus;
 
 use super::{Dispatcher, Role, envelope};
@@ -38,7 +38,7 @@ impl Dispatcher {
     }
 
     /// Replaces the peers with the database's list.
-    pub(crate) fn set_members(&self, members: &[Listed]) {
+    pub(crate) fn set_members(&self, members: &[CoordinatorRecord]) {
         let all = members.iter().map(|it| &it.member.identity);
         let others = all.filter(|it| Some(*it) != self.0.identity.get());
         self.0.peers.send_replace(others.cloned().collect());

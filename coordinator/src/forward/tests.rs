@@ -74,7 +74,7 @@ async fn grpc_health_follows_the_role_without_waiting_for_a_leader() {
 async fn a_rest_request_without_a_leader_fails_with_a_json_error() {
     let request = Request::get("/api/v1/monitors").body(Body::empty());
     let client = Client::at([127, 0, 0, 1].into());
-    let response = without_leader().answer(request.unwrap(), client).await;
+    let response = without_leader().respond(request.unwrap(), client).await;
     assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert_eq!(response.headers()[RETRY_AFTER], "2");
     let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();

@@ -20,7 +20,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 use vigilmon_api::api::access::agent::{AgentAccess, AgentTokenRecord};
 use vigilmon_common::id::{AgentId, SessionId, TokenId};
-use vigilmon_common::session::admission::{Fences, Refusal};
+use vigilmon_common::session::admission::{Fences, Rejection};
 use vigilmon_common::session::agent::MONITORS_MAX;
 use vigilmon_common::session::coordinator::{ResultValidator, SNAPSHOT_PART};
 use vigilmon_proto::convert::InvalidMessage;
@@ -191,12 +191,12 @@ async fn first_message<T>(inbound: &mut Streaming<T>, expected: &str) -> Result<
     }
 }
 
-fn rejection_status(rejection: &Refusal) -> Status {
+fn rejection_status(rejection: &Rejection) -> Status {
     match rejection {
-        Refusal::WrongRegion { .. } | Refusal::WrongName { .. } => {
+        Rejection::WrongRegion { .. } | Rejection::WrongName { .. } => {
             error::denied(rejection.to_string(), "")
         }
-        Refusal::NoCommonProtocol { .. } | Refusal::Replaced => {
+        Rejection::NoCommonProtocol { .. } | Rejection::Replaced => {
             Status::failed_precondition(rejection.to_string())
         }
     }

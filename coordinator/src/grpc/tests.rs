@@ -13,7 +13,7 @@ mod paging;
 mod regions;
 mod rotations;
 mod status_pages;
-mod unjudged;
+mod unevaluated;
 mod uptime;
 mod validation;
 

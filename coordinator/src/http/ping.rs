@@ -25,13 +25,13 @@ use http_body_util::Full;
 use hyper::body::Body;
 use tokio::time::timeout;
 use vigilmon_api::api::access::ping::{
-    CommandError, InFlightPing, IntakeStatus, PingAccess, PingRefusal, PingRequest, PingTarget,
-    SlugRefusal,
+    CommandError, InFlightPing, IntakeStatus, PingAccess, PingRejection, PingRequest, PingTarget,
+    SlugRejection,
 };
 use vigilmon_common::address::AddressClass;
 use vigilmon_common::heartbeat::{
-    AGENT_MAX, Method, Report, Signal, Unclear, failure_message, is_uuid, output_excerpt, slug,
-    stored_output,
+    AGENT_MAX, IgnoredInput, Method, Report, Signal, failure_message, is_uuid, output_excerpt,
+    slug, stored_output,
 };
 use vigilmon_common::name::Name;
 use vigilmon_engine::metrics::HttpMetrics;
@@ -82,13 +82,13 @@ struct MergedReport {
     rid: Option<Box<str>>,
     /// The message for a failure.
     message: Option<Box<str>>,
-    unclear: Vec<Unclear>,
+    unclear: Vec<IgnoredInput>,
 }
 
 struct StoredPing {
     created: bool,
     /// Values that could not be interpreted. They are reported, but the ping still counts.
-    unclear: Vec<Unclear>,
+    unclear: Vec<IgnoredInput>,
 }
 
 enum PingError {
@@ -176,12 +176,12 @@ impl Pings {
         let method = method(&head.method).ok_or(PingError::Method(METHODS))?;
         let query = head.uri.query().unwrap_or_default();
         let found = match &call.heartbeat {
-            HeartbeatRef::Token(token) => self.find_token(token).ok_or(SlugRefusal::UnknownKey),
+            HeartbeatRef::Token(token) => self.find_token(token).ok_or(SlugRejection::UnknownKey),
             HeartbeatRef::Slug { key, slug: text } => self.0.access.find_slug(key, &slug(text)),
-            HeartbeatRef::Invalid => Err(SlugRefusal::UnknownKey),
+            HeartbeatRef::Invalid => Err(SlugRejection::UnknownKey),
         };
         // Reveal nothing else to unauthorized callers.
-        if found == Err(SlugRefusal::UnknownKey) {
+        if found == Err(SlugRejection::UnknownKey) {
             return Err(PingError::Unknown);
         }
         let signal = match call.suffix {
@@ -191,13 +191,13 @@ impl Pings {
         };
         let (target, created) = match (found, &call.heartbeat) {
             (Ok(target), _) => (target, false),
-            (Err(SlugRefusal::Unknown), HeartbeatRef::Slug { key, slug })
+            (Err(SlugRejection::Unknown), HeartbeatRef::Slug { key, slug })
                 if has_create_flag(query) =>
             {
                 let created = timeout(STORE_TIMEOUT, self.create_heartbeat(key, slug)).await;
                 created.map_err(|_| PingError::Unavailable(TOO_SLOW.into()))??
             }
-            (Err(SlugRefusal::Unknown), _) => {
+            (Err(SlugRejection::Unknown), _) => {
                 return Err(PingError::Rejected(StatusCode::NOT_FOUND, NO_SLUG.into()));
             }
             (Err(rejection), _) => {
@@ -263,7 +263,7 @@ impl Pings {
                     Err(_) => PingError::Rejected(StatusCode::CONFLICT, text.into()),
                 }
             }
-            CommandError::Refused { hint, .. } => {
+            CommandError::Rejected { hint, .. } => {
                 PingError::Rejected(StatusCode::FORBIDDEN, format!("{text}; {hint}").into())
             }
             CommandError::Unavailable(_) => PingError::Unavailable(text.into()),
@@ -308,7 +308,7 @@ impl Pings {
                 created: accepted.created,
                 unclear: merged.unclear,
             }),
-            Ok(Err(PingRefusal::Gone)) => Err(PingError::Unknown),
+            Ok(Err(PingRejection::Gone)) => Err(PingError::Unknown),
             Ok(Err(rejection)) => Err(PingError::Unavailable(rejection.to_string().into())),
             Err(_) => Err(PingError::Unavailable(TOO_SLOW.into())),
         }
@@ -330,7 +330,7 @@ fn merge_reports(path: Option<Signal>, query: &Report, body: Report) -> MergedRe
     let signal = path.or(query.signal).or(body.signal);
     // An unrecognized status matters only if nothing else set the signal.
     let unrecognized = query.unrecognized.as_deref().filter(|_| signal.is_none());
-    let matters = |unclear: &Unclear| unclear.is_of_run() || signal.is_none();
+    let matters = |unclear: &IgnoredInput| unclear.is_of_run() || signal.is_none();
     let default = unrecognized.map_or(Signal::Success, |_| Signal::Fail);
     let message = query.message.as_deref().or(body.message.as_deref());
     let unclear = query.unclear.iter().copied().chain(body.unclear);

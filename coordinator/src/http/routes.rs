@@ -21,7 +21,7 @@ use super::{Pings, PublicPages};
 
 /// Handles the requests of an HTTP server.
 pub(crate) trait Handler: Send + Sync {
-    fn answer(&self, request: Request, client: Client) -> BoxFuture<'static, Response>;
+    fn respond(&self, request: Request, client: Client) -> BoxFuture<'static, Response>;
 }
 
 pub(crate) struct Client {
@@ -103,7 +103,7 @@ async fn check_api_host(
 }
 
 impl Handler for Routes {
-    fn answer(&self, mut request: Request, client: Client) -> BoxFuture<'static, Response> {
+    fn respond(&self, mut request: Request, client: Client) -> BoxFuture<'static, Response> {
         // No base path starts with `/api`, so a push always reaches `pings`, never the router.
         let is_push = self.pings.is_some() && Pings::is_push_path(request.uri().path());
         let pages = self.status_pages.as_ref().filter(|_| !is_push);

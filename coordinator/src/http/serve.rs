@@ -280,7 +280,7 @@ impl hyper::service::Service<Request<Incoming>> for Connection {
             if let Some(admission) = admission {
                 admission.wait().await;
             }
-            let mut response = handler.answer(request, client).await;
+            let mut response = handler.respond(request, client).await;
             match shutdown.filter(|_| response.extensions().get::<CloseWhenBusy>().is_some()) {
                 Some(shutdown) if version == Version::HTTP_2 => shutdown.notify_one(),
                 Some(_) => {

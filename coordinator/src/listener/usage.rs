@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep};
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::server::{Connected, TcpConnectInfo};
-use vigilmon_runtime::clock::by_timers;
+use vigilmon_runtime::clock::tokio_now;
 
 /// The idle connections of one listener, longest idle first. Each has at most one entry.
 #[derive(Default)]
@@ -118,7 +118,7 @@ impl Usage {
             queue.remove(&key);
         }
         if state.in_flight == 0 && !state.is_closed {
-            let key = (by_timers(), idle.next.fetch_add(1, Ordering::Relaxed));
+            let key = (tokio_now(), idle.next.fetch_add(1, Ordering::Relaxed));
             queue.insert(key, close.clone());
             state.idle_key = Some(key);
         }

@@ -11,7 +11,7 @@ use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::redact::{Secret, reject_token};
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::{duration, public_url, scalar};
-use vigilmon_engine::smtp::{Authorities, Hello, Smtp};
+use vigilmon_engine::smtp::{CaCertificates, Hello, Smtp};
 use vigilmon_runtime::settings::{Settings, Sourced, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::{files, networks, proxy};
@@ -20,8 +20,8 @@ use vigilmon_store::provision;
 use vigilmon_store::tls::Certificate;
 
 use super::{
-    Alive, DATA_DEFAULT, DaemonFlags, FILTER_DEFAULT, Flags, GRPC_DEFAULT, HTTP_DEFAULT, Logging,
-    Options, StorageFlags, oidc, parse,
+    DATA_DEFAULT, DaemonFlags, DeadMansSwitch, FILTER_DEFAULT, Flags, GRPC_DEFAULT, HTTP_DEFAULT,
+    Logging, Options, StorageFlags, oidc, parse,
 };
 
 /// The maximum number of shard owners, which is the number of shards.
@@ -86,7 +86,9 @@ fn settings(
     let allow = all_over("--allow-net", &flags.allow_net, allow);
     let allow_net = networks::parse(&allow, &mut problems);
     let mut proxy = proxy::read(&flags.proxy, &flags.no_proxy, &mut file, &mut problems);
-    let remote_dns = file.truth("proxy.remote_dns").map(|setting| setting.value);
+    let remote_dns = file
+        .boolean("proxy.remote_dns")
+        .map(|setting| setting.value);
     proxy.remote_dns = flags.proxy_remote_dns.or(remote_dns).unwrap_or(false);
     let ca_file = file.path_under(
         "--channel-ca-file",
@@ -99,7 +101,7 @@ fn settings(
     let http_certificate = certificate("http", http_files, &mut file, &mut problems);
     let grpc_files = [&daemon.grpc_tls_cert_file, &daemon.grpc_tls_key_file];
     let grpc_certificate = certificate("grpc", grpc_files, &mut file, &mut problems);
-    let reflection = file.truth("grpc.reflection").map(|setting| setting.value);
+    let reflection = file.boolean("grpc.reflection").map(|setting| setting.value);
     let problems_before_smtp = problems.as_slice().len();
     let smtp = smtp(daemon, &mut file, &mut problems);
     let lacks_smtp = smtp.is_none() && problems.as_slice().len() == problems_before_smtp;
@@ -393,7 +395,7 @@ fn sign_up(
     file: &mut Settings,
     problems: &mut Problems,
 ) -> Option<bool> {
-    let in_file = file.truth("accounts.sign_up");
+    let in_file = file.boolean("accounts.sign_up");
     let flag = flags.sign_up.map(|value| Sourced::flag("--sign-up", value));
     let Sourced { value, place } = flag.or(in_file)?;
     if value && lacks_smtp {
@@ -424,8 +426,8 @@ fn read_authorities(
     setting: Sourced<PathBuf>,
     server: &str,
     problems: &mut Problems,
-) -> Option<Authorities> {
-    match Authorities::read(&setting.value) {
+) -> Option<CaCertificates> {
+    match CaCertificates::read(&setting.value) {
         Ok(authorities) => Some(authorities),
         Err(why) => {
             let remedy =
@@ -450,7 +452,7 @@ fn store(flags: &Flags, file: &mut Settings) -> Result<Option<DatabaseUrl>, Prob
         .transpose()
 }
 
-fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<Alive>, Problems> {
+fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<DeadMansSwitch>, Problems> {
     let every = file.text_under("--alive-every", &flags.alive_every, "alive.every");
     let url = secret_url(
         "alive",
@@ -485,7 +487,7 @@ fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<Alive>, Problems> 
             "use 1s to 1d, such as 1m",
         );
     }
-    problems.or(Some(Alive {
+    problems.or(Some(DeadMansSwitch {
         url: Secret::new(url.value),
         every,
     }))

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::server_names::{self, GIVEN_MAX};
+use vigilmon_common::server_names::{self, CONFIGURED_MAX};
 use vigilmon_runtime::settings::Sourced;
 use vigilmon_runtime::telemetry::Format;
 
@@ -72,10 +72,10 @@ pub(super) fn server_names(texts: &[Sourced<String>], problems: &mut Problems) -
     }
     names.sort();
     names.dedup();
-    if let Some(first) = texts.first().filter(|_| names.len() > GIVEN_MAX) {
+    if let Some(first) = texts.first().filter(|_| names.len() > CONFIGURED_MAX) {
         let message = format!("{} names are too many for one certificate", names.len());
         let remedy =
-            format!("specify at most {GIVEN_MAX}, or use a wildcard such as *.example.org");
+            format!("specify at most {CONFIGURED_MAX}, or use a wildcard such as *.example.org");
         problems.add(first.place.as_str(), message, remedy);
     }
     names

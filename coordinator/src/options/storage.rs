@@ -11,14 +11,14 @@ use vigilmon_runtime::settings::{Settings, Sourced};
 pub struct StorageFlags {
     /// Drop damaged history files, and start with what an incomplete data directory contains, such
     /// as a copy made while it was in use
-    #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_RECOVER")]
+    #[arg(long, value_parser = vigilmon_common::scalar::parse_bool, env = "VIGILMON_RECOVER")]
     pub(super) recover: bool,
     /// Do not render webhook templates, so that you can fix one that crashes the coordinator
-    #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_NO_TEMPLATES")]
+    #[arg(long, value_parser = vigilmon_common::scalar::parse_bool, env = "VIGILMON_NO_TEMPLATES")]
     pub(super) no_templates: bool,
     /// Write a backup to DATA/auto-backups daily and before each upgrade of the data format
     /// (embedded store only) [default: true]
-    #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_AUTO_BACKUPS")]
+    #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::parse_bool, env = "VIGILMON_AUTO_BACKUPS")]
     auto_backups: Option<bool>,
     /// How long to keep audit log entries, such as 365d [default: forever]
     #[arg(long, value_name = "DURATION", env = "VIGILMON_AUDIT_RETENTION")]
@@ -53,7 +53,7 @@ impl StorageFlags {
     }
 
     pub(super) fn auto_backups(&self, file: &mut Settings) -> bool {
-        let in_file = file.truth("store.auto_backups").map(|it| it.value);
+        let in_file = file.boolean("store.auto_backups").map(|it| it.value);
         self.auto_backups.or(in_file).unwrap_or(true)
     }
 }

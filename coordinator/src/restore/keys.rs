@@ -7,7 +7,7 @@ use vigilmon_store::backup::Backup;
 use vigilmon_store::backup::automatic::KEYS_PREFIX;
 use vigilmon_store::key_trial::KeyTrial;
 use vigilmon_store::secret;
-use vigilmon_store::tls::{Authority, CA_FILE, CA_KEY_FILE};
+use vigilmon_store::tls::{CA_FILE, CA_KEY_FILE, CertificateAuthority};
 
 use super::parent;
 
@@ -70,7 +70,9 @@ pub(super) fn warnings(keys: &KeyDirectory, data: &Path) -> Vec<String> {
         format!("secret.key in {keys} is accessible to other users; restrict or delete that copy")
     });
     let unusable = match [CA_FILE, CA_KEY_FILE].map(|name| directory.join(name).exists()) {
-        [true, true] => Authority::open(directory).err().map(|it| it.to_string()),
+        [true, true] => CertificateAuthority::open(directory)
+            .err()
+            .map(|it| it.to_string()),
         [false, true] => None,
         [true, false] => Some(format!(
             "ca.key is missing from {keys}, and the coordinator does not start without it; copy it \

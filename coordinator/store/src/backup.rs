@@ -68,19 +68,19 @@ pub enum RestoreError {
         cause: StoreError,
     },
     /// The target directory is not empty.
-    #[error("the directory {} is not empty: it contains `{found}`; {}", .folder.display(),
+    #[error("the directory {} is not empty: it contains `{found}`; {}", .directory.display(),
         data_dir::remedy_for(.found, "choose an empty or new directory"))]
     NotEmpty {
-        folder: PathBuf,
+        directory: PathBuf,
         /// The name of one of its entries.
         found: String,
     },
     /// The target cannot be used as a data directory.
     #[error(transparent)]
-    Folder(#[from] DataDirError),
+    DataDir(#[from] DataDirError),
     /// A write failed.
-    #[error("cannot write to {}: {cause}; you can delete the partially restored files there", .folder.display())]
-    Disk { folder: PathBuf, cause: String },
+    #[error("cannot write to {}: {cause}; you can delete the partially restored files there", .directory.display())]
+    Disk { directory: PathBuf, cause: String },
 }
 
 /// Encodes state entries as a backup file, for tests.
@@ -193,7 +193,7 @@ impl Export {
 
 /// A verified backup that is ready to restore.
 pub struct Backup {
-    pub made_at: Time,
+    pub created_at: Time,
     /// The Vigilmon version that wrote the backup, for tests.
     pub version: String,
     pub state: State,
@@ -216,7 +216,7 @@ pub fn read(file: &Path, seal: &dyn Seal) -> Result<Backup, RestoreError> {
     let state = state::read(pairs, seal).map_err(|e| source.unreadable(e))?;
     Ok(Backup {
         state: state.ok_or_else(|| source.missing_state())?,
-        made_at: Time::from_millis(source.head.made_ms),
+        created_at: Time::from_millis(source.head.made_ms),
         version: source.head.version,
         entries,
         pings_until: source.head.heard_ms.map(Time::from_millis),
@@ -277,7 +277,7 @@ impl Backup {
         is_empty(directory)?;
         let data = DataDir::open(directory)?;
         let disk = |cause: Cause| RestoreError::Disk {
-            folder: directory.to_owned(),
+            directory: directory.to_owned(),
             cause: cause.to_string(),
         };
         for (name, bytes) in keys {
@@ -300,7 +300,7 @@ pub fn is_empty(directory: &Path) -> Result<(), RestoreError> {
     match found.unwrap_or_default() {
         None => Ok(()),
         Some(found) => Err(RestoreError::NotEmpty {
-            folder: directory.to_owned(),
+            directory: directory.to_owned(),
             found,
         }),
     }

@@ -15,7 +15,7 @@ use vigilmon_common::maintenance::{self, LogChange};
 use vigilmon_common::monitor::{CompactMonitor, Monitor};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::objective::Objective;
 use vigilmon_common::project::Project;
 use vigilmon_common::project::quota::EmailCount;
@@ -39,7 +39,7 @@ use super::undo::{ObjectId, Removal};
 pub struct CommitNo(pub u64);
 
 /// The ID of an outbox entry: [`OutboxEntry::id`].
-pub(crate) type RowId = u64;
+pub(crate) type OutboxEntryId = u64;
 
 /// One change to the state. A `Put` replaces the record with the same ID.
 #[derive(Clone, Debug, PartialEq)]
@@ -63,9 +63,9 @@ pub enum Change {
     /// Removes an old closed incident that has moved to the history store.
     RemoveIncident(IncidentId),
     /// Saves an outbox entry.
-    PutRow(Box<OutboxEntry>),
+    PutOutboxEntry(Box<OutboxEntry>),
     /// Removes an outbox entry that has a final outcome.
-    RemoveRow(RowId),
+    RemoveOutboxEntry(OutboxEntryId),
     PutChannel(Box<Channel>),
     /// Removes a channel, its report, its overrides and its shift notices.
     RemoveChannel(ChannelId),
@@ -169,9 +169,9 @@ pub struct State {
     /// Results up to this batch have been applied.
     pub applied: HistoryNo,
     /// The stored heartbeats reflect all pings up to this number.
-    pub pinged: u64,
+    pub last_applied_ping: u64,
     /// The last time at which pings could be received and stored. `None` until first recorded.
-    pub alive: Option<Time>,
+    pub intake_available_at: Option<Time>,
     /// The revision of the assignments.
     pub revision: u64,
     pub monitors: BTreeMap<MonitorId, Arc<CompactMonitor>>,
@@ -194,7 +194,7 @@ pub struct State {
     /// Incidents, open and closed.
     pub incidents: BTreeMap<IncidentId, Incident>,
     /// The outbox entries.
-    pub rows: BTreeMap<RowId, OutboxEntry>,
+    pub outbox: BTreeMap<OutboxEntryId, OutboxEntry>,
     pub channels: BTreeMap<ChannelId, Channel>,
     pub reports: BTreeMap<ChannelId, ChannelReport>,
     /// The overrides of each rotation.
@@ -235,8 +235,8 @@ impl State {
             epoch,
             commit: CommitNo::default(),
             applied: HistoryNo::default(),
-            pinged: 0,
-            alive: None,
+            last_applied_ping: 0,
+            intake_available_at: None,
             revision: 0,
             monitors: BTreeMap::new(),
             durables: BTreeMap::new(),
@@ -250,7 +250,7 @@ impl State {
             projects: BTreeMap::new(),
             email_counts: BTreeMap::new(),
             incidents: BTreeMap::new(),
-            rows: BTreeMap::new(),
+            outbox: BTreeMap::new(),
             channels: BTreeMap::new(),
             reports: BTreeMap::new(),
             overrides: BTreeMap::new(),
@@ -362,7 +362,7 @@ pub struct AgentTokenRecord {
 impl AgentTokenRecord {
     /// Whether the token is valid: neither revoked nor expired.
     #[must_use]
-    pub fn is_good(&self, now: Time) -> bool {
+    pub fn is_valid(&self, now: Time) -> bool {
         self.revoked_at.is_none() && self.expires_at.is_none_or(|at| at > now)
     }
 }
@@ -388,7 +388,7 @@ pub struct ApiTokenRecord {
 impl ApiTokenRecord {
     /// Whether the token is valid: neither revoked nor expired.
     #[must_use]
-    pub fn is_good(&self, now: Time) -> bool {
+    pub fn is_valid(&self, now: Time) -> bool {
         self.revoked_at.is_none() && self.expires_at.is_none_or(|at| at > now)
     }
 }

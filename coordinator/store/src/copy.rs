@@ -61,7 +61,7 @@ pub fn into_database(dir: &DataDir, session: &Arc<Session>) -> Result<[Contents;
 
 /// Copies a database into an empty data directory. Returns summaries of the source and the
 /// destination, in that order.
-pub fn into_folder(session: &Arc<Session>, dir: &DataDir) -> Result<[Contents; 2], CopyError> {
+pub fn into_directory(session: &Arc<Session>, dir: &DataDir) -> Result<[Contents; 2], CopyError> {
     let copied = catch_panic(|| {
         let (state, history) = open_database(session)?;
         dir.record_format()?;

@@ -59,49 +59,52 @@ impl Drop for DataDir {
 pub enum DataDirError {
     /// The directory cannot be created, read or written.
     #[error("cannot use the data directory {}: {}. Alternatively, choose another directory with \
-         --data", .folder.display(), volume::explain_unwritable_tree(.folder, .r#source))]
+         --data", .directory.display(), volume::explain_unwritable_tree(.directory, .r#source))]
     Unusable {
-        folder: PathBuf,
+        directory: PathBuf,
         /// The cause. The raw identifier keeps it out of the error chain, which would print it
         /// again after the fix.
         r#source: io::Error,
     },
     /// The directory has no marker file and is not empty.
-    #[error("{} is not a Vigilmon data directory: it contains `{found}`; {}", .folder.display(),
+    #[error("{} is not a Vigilmon data directory: it contains `{found}`; {}", .directory.display(),
         remedy_for(.found, "choose an empty or new directory with --data"))]
     Foreign {
-        folder: PathBuf,
+        directory: PathBuf,
         /// The name of an unexpected entry.
         found: String,
     },
     /// Another program has added files or directories to the history store.
     #[error("the history store in {} contains unexpected entries: {found}; move them out of the \
-         data directory, then start again", .folder.display())]
+         data directory, then start again", .directory.display())]
     StrayEntries {
-        folder: PathBuf,
+        directory: PathBuf,
         /// Their paths, relative to the data directory.
         found: String,
     },
     /// Another process holds the lock.
     #[error("the data directory {} is in use by another process; stop that process, or choose \
-         another directory with --data", .folder.display())]
-    InUse { folder: PathBuf },
+         another directory with --data", .directory.display())]
+    InUse { directory: PathBuf },
     /// The data was moved to PostgreSQL.
     #[error("the data in {} was moved to {database}; start with --store, or move it back with \
          `vigilmon-coordinator copy`. To use the old data in the directory instead, delete its \
-         {IN_DATABASE} file", .folder.display())]
-    InDatabase { folder: PathBuf, database: String },
+         {IN_DATABASE} file", .directory.display())]
+    InDatabase {
+        directory: PathBuf,
+        database: String,
+    },
     /// The directory contains embedded stores that `--store` would ignore.
     #[error("the data directory {at} contains an embedded store, which --store would ignore; move \
          the data with `vigilmon-coordinator copy --from {at} --to URL`, or choose another \
-         directory with --data", at = .folder.display())]
-    NotCopied { folder: PathBuf },
+         directory with --data", at = .directory.display())]
+    NotCopied { directory: PathBuf },
     /// The data format is newer than this version supports, or invalid.
     #[error("the data directory {} has data format {found}, but this version supports up to \
          {FORMAT}; run the version that wrote it or a newer one, or follow \"Downgrading\" in the \
-         manual to restore auto-backups/before-upgrade.backup", .folder.display())]
+         manual to restore auto-backups/before-upgrade.backup", .directory.display())]
     OtherFormat {
-        folder: PathBuf,
+        directory: PathBuf,
         /// The contents of the marker file.
         found: String,
     },
@@ -117,7 +120,7 @@ impl DataDir {
     /// unsupported format.
     pub fn open(path: &Path) -> Result<Self, DataDirError> {
         let unusable = |source| DataDirError::Unusable {
-            folder: path.to_owned(),
+            directory: path.to_owned(),
             source,
         };
         let make = DirBuilder::new().recursive(true).mode(0o700).create(path);
@@ -136,7 +139,7 @@ impl DataDir {
         let lock = File::create(path.join(LOCK)).map_err(unusable)?;
         match lock.try_lock() {
             Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Err(DataDirError::InUse { folder: path }),
+            Err(TryLockError::WouldBlock) => return Err(DataDirError::InUse { directory: path }),
             Err(TryLockError::Error(source)) => return Err(unusable(source)),
         }
         let found = fs::read_to_string(&mark).map_err(unusable)?;
@@ -151,7 +154,7 @@ impl DataDir {
                 has_opened_stores: AtomicBool::new(false),
             }),
             _ => Err(DataDirError::OtherFormat {
-                folder: path,
+                directory: path,
                 found: found.trim().chars().take(40).collect(),
             }),
         }
@@ -217,7 +220,7 @@ impl DataDir {
         match has_store || !self.path.join(automatic::DIRECTORY).exists() {
             true => Ok(()),
             false => Err(DataDirError::Foreign {
-                folder: self.path.clone(),
+                directory: self.path.clone(),
                 found: automatic::DIRECTORY.to_owned(),
             }),
         }
@@ -227,7 +230,7 @@ impl DataDir {
     pub fn check_embedded(&self) -> Result<(), DataDirError> {
         match fs::read_to_string(self.path.join(IN_DATABASE)) {
             Ok(database) => Err(DataDirError::InDatabase {
-                folder: self.path.clone(),
+                directory: self.path.clone(),
                 database: database.trim().to_owned(),
             }),
             Err(_) => Ok(()),
@@ -238,7 +241,7 @@ impl DataDir {
     pub fn check_copied(&self) -> Result<(), DataDirError> {
         if Self::has_stores(&self.path) && self.check_embedded().is_ok() {
             return Err(DataDirError::NotCopied {
-                folder: self.path.clone(),
+                directory: self.path.clone(),
             });
         }
         Ok(())
@@ -251,7 +254,7 @@ impl DataDir {
             File::open(&self.path)?.sync_all()
         };
         write().map_err(|source| DataDirError::Unusable {
-            folder: self.path.clone(),
+            directory: self.path.clone(),
             source,
         })
     }
@@ -260,7 +263,7 @@ impl DataDir {
     pub fn mark_embedded(&self) -> Result<(), DataDirError> {
         let removed = fs::remove_file(self.path.join(IN_DATABASE));
         removed.map_err(|source| DataDirError::Unusable {
-            folder: self.path.clone(),
+            directory: self.path.clone(),
             source,
         })
     }
@@ -327,8 +330,8 @@ fn adopt(path: &Path, unusable: impl Fn(io::Error) -> DataDirError) -> Result<()
             || files::is_temporary(name)
     };
     if let Some(found) = unexpected_entry(path, is_allowed).map_err(&unusable)? {
-        let folder = path.to_owned();
-        return Err(DataDirError::Foreign { folder, found });
+        let directory = path.to_owned();
+        return Err(DataDirError::Foreign { directory, found });
     }
     // This fails on a volume that root owns, such as an emptyDir, which may be writable anyway.
     let _ = fs::set_permissions(path, Permissions::from_mode(0o700));

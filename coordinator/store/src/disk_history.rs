@@ -22,6 +22,7 @@
 
 mod blocks;
 mod changes;
+mod compaction;
 mod events;
 mod export;
 mod incidents;
@@ -32,7 +33,6 @@ mod merge;
 mod pings;
 mod read;
 mod retention;
-mod seal;
 mod summaries;
 #[cfg(test)]
 mod tests;
@@ -49,7 +49,7 @@ use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Span};
+use vigilmon_common::uptime::{Span, UptimeMark};
 use vigilmon_runtime::fault;
 
 use self::log_index::{LogIndex, MonitorHash};
@@ -60,13 +60,13 @@ use super::record::{self, results};
 use super::tables::{Put, Table, Tables};
 use super::undo::{ChangeQuery, ChangeRecord, ChangeRetention};
 use super::{
-    AssignmentSpan, AuditEntry, Chunk, CommitNo, DeliveryPlace, DeliveryRecord, EventRecord,
+    AssignmentSpan, AuditEntry, Chunk, CommitNo, DeliveryCursor, DeliveryRecord, EventRecord,
     Health, HistoryNo, HistoryRecord, IncidentQuery, PendingId, RegionResult, ResultQuery,
     StoreError, StoredPing,
 };
 
 /// The metadata key for the number of the last sealed group.
-const SEALED: &[u8] = b"sealed";
+const LAST_COMPACTED: &[u8] = b"sealed";
 /// The metadata key for the state store's newest commit at the time of the last append.
 const WITNESS: &[u8] = b"witness";
 /// How long closing waits for the write buffers to be flushed.
@@ -78,7 +78,7 @@ pub struct HistoryStore {
     /// Taken when the store is closed.
     tables: Mutex<Option<Arc<dyn Tables>>>,
     /// Serializes sealing, summarizing and the deletion of results.
-    sealing: Arc<Mutex<()>>,
+    compacting: Arc<Mutex<()>>,
     index: LogIndex,
     last: Arc<AtomicU64>,
     last_ping: Arc<AtomicU64>,
@@ -157,7 +157,7 @@ impl HistoryStore {
     ) -> Result<Self, Cause> {
         Ok(Self {
             tables: Mutex::new(Some(Arc::clone(&writer.tables))),
-            sealing: Arc::default(),
+            compacting: Arc::default(),
             index: writer.index.clone(),
             last: Arc::clone(&writer.last),
             last_ping: Arc::clone(&writer.last_ping),
@@ -279,7 +279,7 @@ impl HistoryStore {
 
     /// Stores a group of backfilled results. Durable on return. The group is marked so that replay
     /// does not treat its results as live.
-    pub async fn append_back_filled(
+    pub async fn append_backfilled(
         &self,
         results: &[RegionResult],
     ) -> Result<HistoryNo, StoreError> {
@@ -349,7 +349,7 @@ impl HistoryStore {
     pub async fn deliveries(
         &self,
         channel: ChannelId,
-        before: DeliveryPlace,
+        before: DeliveryCursor,
         limit: usize,
     ) -> Result<Vec<DeliveryRecord>, StoreError> {
         self.query(move |tables| read::deliveries(tables, channel, before, limit))
@@ -444,7 +444,7 @@ impl HistoryStore {
 
     /// Stores marks, the periods from which uptime is calculated. Durable on return, and
     /// idempotent.
-    pub async fn mark(&self, marks: &[Mark]) -> Result<(), StoreError> {
+    pub async fn mark(&self, marks: &[UptimeMark]) -> Result<(), StoreError> {
         let puts = marks.iter().flat_map(marks::puts).collect();
         self.owner
             .request(|reply| Request::Record(puts, reply))
@@ -453,7 +453,7 @@ impl HistoryStore {
 
     /// All marks that did not end before `since`, including the outages of archived incidents. May
     /// also return marks from the preceding hour.
-    pub async fn marks(&self, since: Time) -> Result<Vec<Mark>, StoreError> {
+    pub async fn marks(&self, since: Time) -> Result<Vec<UptimeMark>, StoreError> {
         self.query(move |tables| marks::since(tables, since)).await
     }
 
@@ -464,15 +464,19 @@ impl HistoryStore {
     }
 
     /// Compacts the result log into per-monitor blocks, so that reading one monitor does not scan
-    /// all results. Covers the groups up to `applied` that are older than [`crate::SEAL_AGE`], and
+    /// all results. Covers the groups up to `applied` that are older than [`crate::COMPACTION_AGE`], and
     /// returns the number of results. It also merges the blocks of finished hours. Call it every few
     /// minutes: a longer interval writes less, but leaves more groups for readers to scan.
-    pub async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError> {
-        let (sealing, index) = (Arc::clone(&self.sealing), self.index.clone());
+    pub async fn compact_results(
+        &self,
+        applied: HistoryNo,
+        now: Time,
+    ) -> Result<usize, StoreError> {
+        let (compacting, index) = (Arc::clone(&self.compacting), self.index.clone());
         self.run(move |tables| {
-            let _guard = sealing.lock().unwrap_or_else(PoisonError::into_inner);
-            let count = seal::seal(tables, applied, now)?;
-            index.remove_through(seal::sealed(tables)?);
+            let _guard = compacting.lock().unwrap_or_else(PoisonError::into_inner);
+            let count = compaction::compact(tables, applied, now)?;
+            index.remove_through(compaction::last_compacted(tables)?);
             merge::finished_hours(tables, now)?;
             Ok(count)
         })
@@ -481,10 +485,10 @@ impl HistoryStore {
 
     /// Summarizes a small batch of compacted hours that ended at least [`crate::SUMMARY_AGE`] ago
     /// and whose summary is missing or stale. Returns whether more work may remain.
-    pub async fn summarise(&self, now: Time) -> Result<bool, StoreError> {
-        let sealing = Arc::clone(&self.sealing);
+    pub async fn summarize(&self, now: Time) -> Result<bool, StoreError> {
+        let compacting = Arc::clone(&self.compacting);
         self.run(move |tables| {
-            let _guard = sealing.lock().unwrap_or_else(PoisonError::into_inner);
+            let _guard = compacting.lock().unwrap_or_else(PoisonError::into_inner);
             summaries::step(tables, now)
         })
         .await
@@ -510,9 +514,9 @@ impl HistoryStore {
     /// Deletes the results of all summarized days that ended before `time`, and the events before
     /// `time`.
     pub async fn drop_before(&self, time: Time) -> Result<(), StoreError> {
-        let sealing = Arc::clone(&self.sealing);
+        let compacting = Arc::clone(&self.compacting);
         self.run(move |tables| {
-            let _guard = sealing.lock().unwrap_or_else(PoisonError::into_inner);
+            let _guard = compacting.lock().unwrap_or_else(PoisonError::into_inner);
             summaries::drop_results(tables, time)?;
             events::drop_before(tables, time)
         })
@@ -567,7 +571,7 @@ fn newest(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
     let logged = logged
         .and_then(|key| key::chunk_no(&key))
         .unwrap_or_default();
-    Ok(logged.max(seal::sealed(tables)?))
+    Ok(logged.max(compaction::last_compacted(tables)?))
 }
 
 fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
@@ -580,7 +584,7 @@ fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
             )]
         }
         HistoryRecord::Delivery(d) => {
-            let key = key::delivery(d.channel, d.place());
+            let key = key::delivery(d.channel, d.cursor());
             vec![(Table::Deliveries, key, Some(record::encode(d)))]
         }
         HistoryRecord::Span(s) => {
@@ -622,7 +626,7 @@ impl Writer {
         summaries::initialize(&*tables)?;
         let groups = pings::Groups::load(&*tables)?;
         let index = LogIndex::default();
-        index.remove_through(seal::sealed(&*tables)?);
+        index.remove_through(compaction::last_compacted(&*tables)?);
         Ok(Self {
             tables,
             index,
@@ -678,7 +682,7 @@ impl Engine for Writer {
         Ok(())
     }
 
-    fn refuse(request: &mut Request, error: StoreError) {
+    fn fail_request(request: &mut Request, error: StoreError) {
         match request {
             Request::Append(_, _, reply) => reply.send(Err(error)),
             Request::Record(_, reply)

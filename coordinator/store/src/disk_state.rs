@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use async_trait::async_trait;
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_runtime::fault;
 
 use super::error::Cause;
@@ -128,7 +128,7 @@ impl StateStore for DiskState {
         state.ok_or_else(|| self.owner.failure().record(missing()))
     }
 
-    async fn rows(&self) -> Result<Vec<OutboxEntry>, StoreError> {
+    async fn outbox(&self) -> Result<Vec<OutboxEntry>, StoreError> {
         let entries = self.owner.request(Request::Rows).await?;
         entries
             .iter()
@@ -194,7 +194,7 @@ impl Engine for Writer {
         Ok(())
     }
 
-    fn refuse(request: &mut Request, error: StoreError) {
+    fn fail_request(request: &mut Request, error: StoreError) {
         match request {
             Request::Load(reply) | Request::Rows(reply) => reply.send(Err(error)),
             Request::Commit(_, reply) => reply.send(Err(error)),

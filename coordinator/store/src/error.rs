@@ -8,12 +8,12 @@ use std::sync::OnceLock;
 pub enum StoreError {
     /// A read or write failed. Unless only a query failed, the store rejects all calls until a
     /// restart.
-    #[error("the {store} store in {folder} failed: {cause}")]
+    #[error("the {store} store in {directory} failed: {cause}")]
     Failed {
         /// `state` or `history`.
         store: &'static str,
         /// The store's directory.
-        folder: String,
+        directory: String,
         /// What failed, and the fix.
         cause: String,
     },
@@ -71,6 +71,7 @@ pub(super) struct Cause {
     kind: Kind,
 }
 
+/// The class of a failure, which determines its remedy.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Kind {
     /// Disk space or permissions.

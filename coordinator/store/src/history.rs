@@ -15,13 +15,13 @@ use vigilmon_common::response_times::HOUR;
 use vigilmon_common::result::{CheckResult, Run};
 use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Marked, Span};
+use vigilmon_common::uptime::{MarkState, Span, UptimeMark};
 
 use super::CommitNo;
 
 /// The minimum age at which a result group is compacted into per-monitor blocks. Readers scan all
 /// groups that are not yet compacted.
-pub const SEAL_AGE: Duration = Duration::from_mins(6);
+pub const COMPACTION_AGE: Duration = Duration::from_mins(6);
 
 /// How long raw results and events are kept.
 pub const RAW_RETENTION: Duration = Duration::from_hours(7 * 24);
@@ -29,7 +29,7 @@ pub const RAW_RETENTION: Duration = Duration::from_hours(7 * 24);
 /// Whether sealing waits for a group whose newest result started at `latest`. It does not wait for a
 /// group from a clock that was ahead, which would block all later groups until that date.
 pub(super) fn is_too_recent(latest: Time, now: Time) -> bool {
-    now < latest + SEAL_AGE && latest < now + SEAL_AGE
+    now < latest + COMPACTION_AGE && latest < now + COMPACTION_AGE
 }
 
 /// Finds the newest event to delete, given the events in cursor order. Deletion stops at the first
@@ -198,10 +198,10 @@ const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 
 /// The time by which a mark is indexed, normally its end. A `Running` mark is rewritten every
 /// minute with a later end, so it is indexed by its start.
-pub(super) fn index_time(mark: &Mark) -> Time {
-    match mark.what {
-        Marked::Running if mark.to.is_some() => mark.from,
-        Marked::Running | Marked::Unjudged(_) | Marked::Down(..) => {
+pub(super) fn index_time(mark: &UptimeMark) -> Time {
+    match mark.state {
+        MarkState::Running if mark.to.is_some() => mark.from,
+        MarkState::Running | MarkState::Unevaluated(_) | MarkState::Down(..) => {
             mark.to.unwrap_or(Time::FAR_FUTURE)
         }
     }
@@ -322,7 +322,7 @@ pub struct EventRecord {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct DeliveryRecord {
     /// The ID of the outbox entry.
-    pub row: u64,
+    pub entry_id: u64,
     /// The notification's idempotency key.
     pub key: String,
     pub channel: ChannelId,
@@ -334,23 +334,23 @@ pub struct DeliveryRecord {
     /// When the attempt began.
     pub at: Time,
     /// The duration of the attempt.
-    pub took: Duration,
+    pub duration: Duration,
     pub result: DeliveryResult,
     /// One human-readable line without secrets, such as `204 No Content` or `connection refused`.
     pub detail: String,
     /// The notification's subject line. Empty in records from older versions.
     pub subject: String,
     /// The notification, kept for resending once its outcome is final.
-    pub message: Option<KeptMessage>,
+    pub message: Option<StoredMessage>,
     /// The single recipient addressed, or `None` for the whole channel.
     pub receiver: Option<String>,
     /// Rejections by individual recipients.
-    pub refusals: Vec<RefusalRecord>,
+    pub rejected_recipients: Vec<RejectedRecipientRecord>,
 }
 
 /// A rejection by one of a channel's recipients.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct RefusalRecord {
+pub struct RejectedRecipientRecord {
     /// The recipient.
     pub receiver: String,
     /// The server's response.
@@ -368,10 +368,10 @@ impl DeliveryRecord {
 
     /// The position in the channel's delivery log.
     #[must_use]
-    pub const fn place(&self) -> DeliveryPlace {
-        DeliveryPlace {
+    pub const fn cursor(&self) -> DeliveryCursor {
+        DeliveryCursor {
             at: self.at,
-            row: self.row,
+            entry_id: self.entry_id,
             attempt: self.attempt,
         }
     }
@@ -379,26 +379,26 @@ impl DeliveryRecord {
 
 /// A position in a channel's delivery log, ordered by time.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub struct DeliveryPlace {
+pub struct DeliveryCursor {
     /// When the attempt began.
     pub at: Time,
     /// The ID of the outbox entry.
-    pub row: u64,
+    pub entry_id: u64,
     pub attempt: u32,
 }
 
-impl DeliveryPlace {
+impl DeliveryCursor {
     /// The position after all deliveries.
     pub const END: Self = Self {
         at: Time::FAR_FUTURE,
-        row: 0,
+        entry_id: 0,
         attempt: 0,
     };
 }
 
 /// The content of a finished outbox entry, stored with its delivery record.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct KeptMessage {
+pub struct StoredMessage {
     /// The transition's number within its subject.
     pub seq: u32,
     /// For a copy of an undelivered notification, the original channel.

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use crate::postgres::DatabaseUrl;
 use crate::secret::{self, SecretKey};
-use crate::tls::{Authority, CA_FILE, CA_KEY_FILE};
+use crate::tls::{CA_FILE, CA_KEY_FILE, CertificateAuthority};
 
 pub const FILES: [&str; 3] = [secret::FILE, CA_FILE, CA_KEY_FILE];
 /// The gRPC server certificate in the data directory. Every start writes it, and a restore does not.
@@ -18,7 +18,7 @@ const SERVER_FILE: &str = "server.pem";
 
 pub struct Keys {
     pub secret: SecretKey,
-    pub authority: Authority,
+    pub authority: CertificateAuthority,
     /// The absolute path of the key directory.
     pub directory: PathBuf,
     /// The contents of `secret.key`, if [`Keys::reopen`] has replaced a missing one in memory.
@@ -71,7 +71,7 @@ impl Keys {
         Ok(Self {
             secret,
             unsaved_secret,
-            authority: Authority::open(&directory)?,
+            authority: CertificateAuthority::open(&directory)?,
             directory,
         })
     }

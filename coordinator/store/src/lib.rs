@@ -26,7 +26,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tokio::sync::Mutex;
 use vigilmon_common::id::ProjectId;
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::time::Time;
 
 pub mod backup;
@@ -70,9 +70,9 @@ pub use disk_state::DiskState;
 pub use error::{Health, StoreError};
 pub use history::RAW_RETENTION;
 pub use history::{
-    AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, DeliveryResult, EventRecord,
-    HistoryNo, HistoryRecord, IncidentQuery, KeptMessage, PendingId, PendingRecord, RefusalRecord,
-    RegionResult, ResultQuery, SEAL_AGE, SUMMARY_AGE, StoredPing,
+    AssignmentSpan, AuditEntry, COMPACTION_AGE, Chunk, DeliveryCursor, DeliveryRecord,
+    DeliveryResult, EventRecord, HistoryNo, HistoryRecord, IncidentQuery, PendingId, PendingRecord,
+    RegionResult, RejectedRecipientRecord, ResultQuery, SUMMARY_AGE, StoredMessage, StoredPing,
 };
 pub use open::{OpenError, Opened, open, open_allowing_missing_history, recover};
 pub use record::{Plain, Seal, SealError};
@@ -98,8 +98,8 @@ pub trait StateStore: Send + Sync {
     ///
     /// # Errors
     /// The store failed, or holds a record that this version cannot read.
-    async fn rows(&self) -> Result<Vec<OutboxEntry>, StoreError> {
-        Ok(self.load().await?.rows.into_values().collect())
+    async fn outbox(&self) -> Result<Vec<OutboxEntry>, StoreError> {
+        Ok(self.load().await?.outbox.into_values().collect())
     }
 
     /// A consistent snapshot of all raw entries, except pending history records.

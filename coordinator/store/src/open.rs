@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use vigilmon_common::id::Epoch;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::shell::shell_word;
 use vigilmon_common::text::abbreviated_to;
 
@@ -36,25 +36,25 @@ const STRAYS_SHOWN: usize = 20;
 pub enum OpenError {
     /// The data directory is unusable.
     #[error(transparent)]
-    Folder(#[from] DataDirError),
+    DataDir(#[from] DataDirError),
     /// The disk is full or read-only, or permission was denied.
     #[error("the {store} store in {} cannot be opened: {cause}; free up space or repair the disk, or \
-         make this user the owner of the files", .folder.display())]
+         make this user the owner of the files", .directory.display())]
     Disk {
         /// `state` or `history`.
         store: &'static str,
         /// The store's directory.
-        folder: PathBuf,
+        directory: PathBuf,
         /// The operating system's error message.
         cause: String,
     },
     /// A store is corrupt or incomplete.
-    #[error("the {store} store in {} is {}", .folder.display(), explain(.store, .damage, .cause, .data, .backup.as_deref()))]
+    #[error("the {store} store in {} is {}", .directory.display(), explain(.store, .damage, .cause, .data, .backup.as_deref()))]
     Damaged {
         /// `state` or `history`.
         store: &'static str,
         /// The store's directory.
-        folder: PathBuf,
+        directory: PathBuf,
         /// The data directory.
         data: PathBuf,
         damage: Damage,
@@ -65,10 +65,10 @@ pub enum OpenError {
     /// The state is intact, but the history that it refers to does not exist.
     #[error("the history store {} is missing; put it back, or start the coordinator once with \
          --allow-missing-history to keep the configuration and open incidents and continue with \
-         an empty history", .folder.display())]
+         an empty history", .directory.display())]
     HistoryMissing {
         /// Where the history store is expected.
-        folder: PathBuf,
+        directory: PathBuf,
     },
     /// The state holds a record that this version cannot read.
     #[error(
@@ -229,8 +229,8 @@ fn reject_stray_entries(data: &DataDir) -> Result<(), DataDirError> {
         relative.display().to_string()
     });
     let found = abbreviated_to(paths, STRAYS_SHOWN);
-    let folder = data.path().to_owned();
-    Err(DataDirError::StrayEntries { folder, found })
+    let directory = data.path().to_owned();
+    Err(DataDirError::StrayEntries { directory, found })
 }
 
 /// Like [`open`], but replaces a missing history with an empty one. The state is then rewritten as
@@ -413,7 +413,9 @@ fn open_existing_tables(dir: &Path) -> Result<Option<FjallTables>, Cause> {
 /// The number of the last ping that the state reflects.
 fn last_applied_ping(state: &State) -> u64 {
     let durables = state.heartbeat_durables.values();
-    durables.map(|it| it.seq).fold(state.pinged, u64::max)
+    durables
+        .map(|it| it.seq)
+        .fold(state.last_applied_ping, u64::max)
 }
 
 async fn open_history(
@@ -434,7 +436,7 @@ async fn open_history(
         }
         None => {
             let _ = state_store.close().await;
-            return Err(OpenError::HistoryMissing { folder: path });
+            return Err(OpenError::HistoryMissing { directory: path });
         }
     };
     let committed = state_store.committed();
@@ -459,7 +461,7 @@ async fn open_history(
         .into_iter()
         .find(|(.., last, expected)| last < expected);
     let lost = behind.map(|(store, unit, last, expected)| {
-        let missing = counted(expected - last, unit);
+        let missing = pluralize(expected - last, unit);
         let cause = format!("it ends at {unit} {last}, expected {expected} ({missing} missing)");
         open_error(
             data,
@@ -482,7 +484,7 @@ fn open_error(data: &DataDir, store: &'static str, dir: &Path, cause: &Cause) ->
     if cause.is_disk_error() {
         return OpenError::Disk {
             store,
-            folder: dir,
+            directory: dir,
             cause: cause.to_string(),
         };
     }
@@ -495,7 +497,7 @@ fn open_error(data: &DataDir, store: &'static str, dir: &Path, cause: &Cause) ->
     };
     OpenError::Damaged {
         store,
-        folder: dir,
+        directory: dir,
         data: data.path().to_owned(),
         damage,
         cause: cause.to_string(),

@@ -31,7 +31,7 @@ pub(super) trait Engine: Send + 'static {
     fn serve(&mut self, group: &mut [Self::Request]) -> Result<(), Cause>;
 
     /// Fails a request with `error`, unless it already has a reply.
-    fn refuse(request: &mut Self::Request, error: StoreError);
+    fn fail_request(request: &mut Self::Request, error: StoreError);
 
     /// Flushes the engine before it is dropped.
     fn close(&mut self) -> Result<(), Cause>;
@@ -55,6 +55,7 @@ impl<T> Reply<T> {
     }
 }
 
+/// A command for the thread that owns an engine.
 enum Message<R> {
     Request(R),
     Close(oneshot::Sender<Result<(), StoreError>>),
@@ -80,16 +81,16 @@ enum Mode<E: Engine> {
 pub(super) struct Failure {
     store: &'static str,
     /// `None` for PostgreSQL.
-    folder: Option<String>,
+    directory: Option<String>,
     health: Arc<Health>,
     first_failed_query: Arc<Once>,
 }
 
 impl Failure {
-    pub(super) fn in_directory(store: &'static str, folder: &Path) -> Self {
+    pub(super) fn in_directory(store: &'static str, directory: &Path) -> Self {
         Self {
             store,
-            folder: Some(folder.display().to_string()),
+            directory: Some(directory.display().to_string()),
             health: Arc::default(),
             first_failed_query: Arc::new(Once::new()),
         }
@@ -98,7 +99,7 @@ impl Failure {
     pub(super) fn in_database(store: &'static str) -> Self {
         Self {
             store,
-            folder: None,
+            directory: None,
             health: Arc::default(),
             first_failed_query: Arc::new(Once::new()),
         }
@@ -111,10 +112,10 @@ impl Failure {
     /// Records a failure, and returns the first one recorded.
     pub(super) fn record(&self, cause: Cause) -> StoreError {
         // A PostgreSQL failure is logged later, as the reason for the end of the leadership term.
-        if let Some(folder) = &self.folder
+        if let Some(directory) = &self.directory
             && self.health.failure().is_none()
         {
-            tracing::error!(store = self.store, %folder, %cause, "store failed");
+            tracing::error!(store = self.store, folder = %directory, %cause, "store failed");
         }
         self.health.fail(self.error(&cause))
     }
@@ -122,7 +123,7 @@ impl Failure {
     /// The error of a failed query. An embedded store stays usable, because a query changes nothing.
     /// On PostgreSQL, the cause can be a lost lease, so the store fails.
     pub(super) fn of_query(&self, cause: Cause) -> StoreError {
-        if self.folder.is_none() {
+        if self.directory.is_none() {
             return self.record(cause);
         }
         let error = self.error(&cause);
@@ -133,11 +134,11 @@ impl Failure {
     }
 
     fn error(&self, cause: &Cause) -> StoreError {
-        match &self.folder {
+        match &self.directory {
             None => StoreError::Database(cause.to_string()),
-            Some(folder) => StoreError::Failed {
+            Some(directory) => StoreError::Failed {
                 store: self.store,
-                folder: folder.clone(),
+                directory: directory.clone(),
                 cause: cause.with_remedy(),
             },
         }
@@ -284,7 +285,7 @@ fn serve<E: Engine>(engine: &mut Option<E>, group: &mut Vec<E::Request>, failure
         }
     }
     for request in group.iter_mut() {
-        E::refuse(request, failure.closed());
+        E::fail_request(request, failure.closed());
     }
     group.clear();
 }

@@ -50,16 +50,16 @@ pub enum TlsError {
     Certificate(#[from] rcgen::Error),
     /// rustls rejected the certificate.
     #[error("cannot use the certificate: {0}")]
-    Refused(#[from] rustls::Error),
+    Rejected(#[from] rustls::Error),
 }
 
 /// The coordinator's built-in CA.
-pub struct Authority {
+pub struct CertificateAuthority {
     pem: String,
     key: KeyPair,
 }
 
-impl Authority {
+impl CertificateAuthority {
     /// Loads the CA from a data directory, or creates it.
     ///
     /// # Errors
@@ -262,7 +262,7 @@ mod tests {
     #[test]
     fn the_server_certificate_is_valid_for_a_clock_that_starts_in_1970() {
         let directory = tempfile::tempdir().unwrap();
-        let authority = Authority::open(directory.path()).unwrap();
+        let authority = CertificateAuthority::open(directory.path()).unwrap();
         let (leaf, _) = authority.sign(&["localhost".to_owned()]).unwrap();
         let (_, parsed) = x509_parser::parse_x509_certificate(leaf.der()).unwrap();
         assert_eq!(parsed.validity().not_before.timestamp(), 0);
@@ -272,8 +272,8 @@ mod tests {
     fn the_ca_is_created_once_and_reused() {
         vigilmon_runtime::tls::install_provider();
         let dir = tempfile::tempdir().unwrap();
-        let created = Authority::open(dir.path()).unwrap();
-        let reopened = Authority::open(dir.path()).unwrap();
+        let created = CertificateAuthority::open(dir.path()).unwrap();
+        let reopened = CertificateAuthority::open(dir.path()).unwrap();
         assert_eq!(created.pem(), reopened.pem());
         reopened
             .kept_certificate(dir.path(), &["localhost".to_owned(), "::1".to_owned()])
@@ -293,7 +293,7 @@ mod tests {
         let file = dir.path().join(SERVER_FILE);
         let start = |names: &[&str]| {
             let names: Vec<_> = names.iter().map(|name| (*name).to_owned()).collect();
-            let authority = Authority::open(dir.path()).unwrap();
+            let authority = CertificateAuthority::open(dir.path()).unwrap();
             let certificate = authority.kept_certificate(dir.path(), &names).unwrap();
             assert!(names.iter().all(|name| certificate.is_for(name)));
             fs::read(&file).unwrap()
@@ -321,11 +321,11 @@ mod tests {
     #[test]
     fn the_built_in_ca_certificate_is_selected_from_a_bundle() {
         let dir = tempfile::tempdir().unwrap();
-        let own = Authority::open(dir.path()).unwrap();
+        let own = CertificateAuthority::open(dir.path()).unwrap();
         let other = new_ca_certificate(&new_ca_key().unwrap()).unwrap().pem();
         let der_with = |pem: &str| {
             fs::write(dir.path().join(CA_FILE), pem).unwrap();
-            Authority::open(dir.path()).unwrap().der()
+            CertificateAuthority::open(dir.path()).unwrap().der()
         };
         assert_eq!(
             der_with(&format!("{other}{}", own.pem())).unwrap(),
@@ -338,9 +338,9 @@ mod tests {
     fn an_interrupted_first_start_is_completed() {
         vigilmon_runtime::tls::install_provider();
         let dir = tempfile::tempdir().unwrap();
-        Authority::open(dir.path()).unwrap();
+        CertificateAuthority::open(dir.path()).unwrap();
         fs::remove_file(dir.path().join(CA_FILE)).unwrap();
-        let again = Authority::open(dir.path()).unwrap();
+        let again = CertificateAuthority::open(dir.path()).unwrap();
         again
             .kept_certificate(dir.path(), &["localhost".to_owned()])
             .unwrap();
@@ -352,7 +352,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join(CA_FILE), "no certificate").unwrap();
         fs::write(dir.path().join(CA_KEY_FILE), "no key").unwrap();
-        let error = Authority::open(dir.path()).err().unwrap().to_string();
+        let error = CertificateAuthority::open(dir.path())
+            .err()
+            .unwrap()
+            .to_string();
         assert!(
             error.contains("ca.key") && error.contains("backup"),
             "{error}"
@@ -363,7 +366,7 @@ mod tests {
     fn the_server_certificate_passes_strict_verification_with_openssl() {
         vigilmon_runtime::tls::install_provider();
         let dir = tempfile::tempdir().unwrap();
-        let authority = Authority::open(dir.path()).unwrap();
+        let authority = CertificateAuthority::open(dir.path()).unwrap();
         let names = ["localhost".to_owned()];
         authority.kept_certificate(dir.path(), &names).unwrap();
         let verified = std::process::Command::new(vigilmon_tests::programs::system("openssl"))
@@ -380,7 +383,7 @@ mod tests {
         vigilmon_runtime::tls::install_provider();
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join(SERVER_FILE);
-        let authority = Authority::open(dir.path()).unwrap();
+        let authority = CertificateAuthority::open(dir.path()).unwrap();
         let start = || {
             let names = ["localhost".to_owned()];
             authority.kept_certificate(dir.path(), &names).unwrap();

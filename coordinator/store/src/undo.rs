@@ -17,7 +17,7 @@ use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::objective::Objective;
-use vigilmon_common::references::restore::Lost;
+use vigilmon_common::references::restore::RemovedReferences;
 use vigilmon_common::removal::Cause;
 use vigilmon_common::report::{ChannelReport, ReportSettings};
 use vigilmon_common::silence::Silence;
@@ -210,7 +210,7 @@ pub struct Removed {
     pub version: Version,
     pub cause: Cause,
     pub state: KeptState,
-    pub lost: Lost,
+    pub lost: RemovedReferences,
     pub posts: Vec<Post>,
     /// The changes that create a status page's subscribers again.
     pub subscribers: Vec<SubscriberChange>,
@@ -224,7 +224,7 @@ impl Removed {
             version,
             cause: Cause::Explicit,
             state: KeptState::default(),
-            lost: Lost::default(),
+            lost: RemovedReferences::default(),
             posts: Vec::new(),
             subscribers: Vec::new(),
         }

@@ -110,7 +110,7 @@ async fn restore_site(
     Query(query): Query<RegionQuery>,
     headers: HeaderMap,
 ) -> Response {
-    with_csrf_check(&headers, || demo.site.mend_for(query.region.as_ref()))
+    with_csrf_check(&headers, || demo.site.repair_for(query.region.as_ref()))
 }
 
 fn with_csrf_check(headers: &HeaderMap, what: impl FnOnce()) -> Response {
@@ -322,15 +322,15 @@ fn regions(view: &View, name: &dyn Fn(&Region) -> String) -> Vec<DemoRegion> {
     let shown = |region: &vigilmon_common::decide::RegionView| DemoRegion {
         region: region.region.as_str().to_owned(),
         name: name(&region.region),
-        vote: match region.standing {
+        vote: match region.vote_state {
             VoteState::Failing => "down",
             VoteState::Passing => "up",
             VoteState::Stale | VoteState::Abstaining => "none",
         },
-        text: match (&region.reason, region.standing) {
+        text: match (&region.reason, region.vote_state) {
             (Some(reason), _) => reason.to_string(),
             (None, VoteState::Passing) => "up".to_owned(),
-            (None, _) => region.because.clone(),
+            (None, _) => region.no_vote_reason.clone(),
         },
         age_seconds: region.age.map(|age| age.as_secs_f64()),
     };
@@ -347,7 +347,7 @@ fn demo_incident(incident: &Incident, name: &dyn Fn(&Region) -> String) -> DemoI
         scope: incident.scope.to_string(),
         status: incident.status.to_string(),
         reason: incident.reason.to_string(),
-        regions: incident.named.iter().map(name).collect(),
+        regions: incident.affected_regions.iter().map(name).collect(),
         open: incident.is_open(),
         started_at: incident.started_at,
         ended_at: incident.ended_at,

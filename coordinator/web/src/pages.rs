@@ -184,7 +184,7 @@ pub fn router(
         .route(
             "/ack/{token}",
             get(erase(ack::page))
-                .post(erase(ack::press))
+                .post(erase(ack::submit))
                 .layer(DefaultBodyLimit::max(ack::BODY_MAX)),
         );
     with_fallbacks(router)

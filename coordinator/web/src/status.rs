@@ -41,8 +41,8 @@ use vigilmon_common::uptime::DAY;
 use self::cache::{Cache, DocumentKey};
 use self::page::not_found;
 use self::password::PasswordGate;
+use self::request::{Mount, PageRequest};
 use self::view::DAYS;
-use self::visit::{Mount, Visit};
 use super::forwarded_host;
 use crate::forwarded_host::forwarded_hosts;
 use crate::hosts::{Hosts, Peer, host_of, request_host};
@@ -61,11 +61,11 @@ mod maintenance;
 mod notice;
 mod page;
 mod password;
+mod request;
 mod response_times;
 mod simple_page;
 mod subscribe;
 mod view;
-mod visit;
 mod workers;
 
 /// The path prefix of status pages, except on custom domains.
@@ -99,7 +99,7 @@ pub struct CustomDomain {
 impl CustomDomain {
     pub async fn respond(self, request: Request, client: IpAddr) -> Response {
         let path = request.uri().path().trim_start_matches('/');
-        let mut visit = Visit::new(self.public, Mount::CustomDomain, path, client);
+        let mut visit = PageRequest::new(self.public, Mount::CustomDomain, path, client);
         let mut response = match kuma::parse(path) {
             Some((endpoint, slug)) if slug == visit.public.page.slug.as_str() => {
                 visit.kuma = Some(endpoint);
@@ -164,7 +164,7 @@ impl PublicPages {
     }
 
     /// Handles every request for a page or for a path below it.
-    async fn respond(&self, mut visit: Visit, request: Request) -> Response {
+    async fn respond(&self, mut visit: PageRequest, request: Request) -> Response {
         // The target of a redirect enforces the password.
         if let Some(redirect) = kuma::redirect(&visit) {
             return redirect;
@@ -192,7 +192,7 @@ impl PublicPages {
     }
 
     /// Handles the paths that require the password if the page has one.
-    async fn respond_protected(&self, mut visit: Visit, request: Request) -> Response {
+    async fn respond_protected(&self, mut visit: PageRequest, request: Request) -> Response {
         if visit.is_locked {
             let headers = request.headers();
             if let Some(rejection) = self.0.gate.reject(&visit, headers).await {
@@ -212,7 +212,7 @@ impl PublicPages {
     }
 
     /// `None` if the page has no such path.
-    async fn content(&self, visit: &Visit, request: &Parts) -> Option<Response> {
+    async fn content(&self, visit: &PageRequest, request: &Parts) -> Option<Response> {
         let (public, path) = (&visit.public, visit.path.as_str());
         if !matches!(request.method, Method::GET | Method::HEAD) {
             let allowed = [(ALLOW, "GET, HEAD")];
@@ -234,7 +234,7 @@ impl PublicPages {
         Some(self.document(public, key).await?.respond(&request.headers))
     }
 
-    async fn badge(&self, visit: &Visit, request: &Parts) -> Option<Response> {
+    async fn badge(&self, visit: &PageRequest, request: &Parts) -> Option<Response> {
         let name = visit.path.strip_prefix("badge/")?.strip_suffix(".svg")?;
         let days = match badge_days(&request.uri) {
             Ok(days) => days,
@@ -299,7 +299,7 @@ async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
         let is_for_machines = cors::is_machine_readable(path);
         return cors::apply(request.method(), is_for_machines, not_found(None));
     };
-    let visit = Visit::new(public, Mount::Path, path, client_address(&request));
+    let visit = PageRequest::new(public, Mount::Path, path, client_address(&request));
     pages.respond(visit, request).await
 }
 
@@ -310,7 +310,7 @@ async fn serve_kuma(State(pages): State<PublicPages>, request: Request) -> Respo
     let Some((endpoint, public)) = found else {
         return kuma::not_found(request.method());
     };
-    let mut visit = Visit::new(public, Mount::Path, path, client_address(&request));
+    let mut visit = PageRequest::new(public, Mount::Path, path, client_address(&request));
     visit.kuma = Some(endpoint);
     pages.respond(visit, request).await
 }

@@ -160,7 +160,7 @@ impl<'a> Validator<'a> {
                 self.report(
                     node.location,
                     &at,
-                    format!("is required for {}", table.what),
+                    format!("is required for {}", table.noun),
                 );
             }
         }
@@ -177,7 +177,7 @@ impl<'a> Validator<'a> {
         rule: &OneOf,
         path: &str,
     ) {
-        let (what, noun) = (table.what, rule.noun);
+        let (what, noun) = (table.noun, rule.noun);
         let present: Vec<&Entry> = entries
             .iter()
             .filter(|entry| {
@@ -283,7 +283,7 @@ fn scalar_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
         let expected_type = match value {
             ValueType::Duration(_) | ValueType::Durations(_) => "a duration such as 30s",
             ValueType::Count(_) => "a whole number",
-            ValueType::Truth(_) => "true or false",
+            ValueType::Boolean(_) => "true or false",
             ValueType::Steps(_) => "a list",
             ValueType::Names(field) if field.path == "rotation.members" => {
                 "members such as `phone` or `phone+mail`"
@@ -306,7 +306,7 @@ fn scalar_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
         ValueType::Count(_) => scalar::count(text)
             .is_none()
             .then(|| expected("a whole number", node)),
-        ValueType::Truth(_) => scalar::truth(text)
+        ValueType::Boolean(_) => scalar::parse_bool(text)
             .is_err()
             .then(|| expected("true or false", node)),
         ValueType::Word(words, _) | ValueType::Words(words, _) => no_word(&words.list()),

@@ -214,7 +214,7 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
             let count = (field.get)(message)?;
             (count.to_string() != default).then_some(Document::Number(*count))
         }
-        ValueType::Truth(field) => {
+        ValueType::Boolean(field) => {
             let boolean = *(field.get)(message)?;
             (!key.omits(boolean, message)).then_some(Document::Bool(boolean))
         }
@@ -234,7 +234,7 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
             labels.sort_by(|a, b| a.0.cmp(&b.0));
             (!labels.is_empty()).then_some(Document::Map(labels))
         }
-        ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
+        ValueType::RequestHeaders(field) | ValueType::ResponseHeaders(field) => {
             let headers = (field.get)(message)?.iter();
             list(headers.map(|header| format!("{}: {}", header.name, mask_to_keep(&header.value))))
         }

@@ -2,12 +2,12 @@
 
 use std::rc::Rc;
 
-use vigilmon_common::heartbeat::Spelling;
+use vigilmon_common::heartbeat::SuggestedSchedule;
 use vigilmon_common::monitor::multistep::placeholders;
 use vigilmon_common::phrase::{
     NEEDS_CHANNEL_TYPE, NEEDS_CHECK_TYPE, NEEDS_SCHEDULE, NO_STORED_VALUE,
 };
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::status_page::EntryParts;
 use vigilmon_common::text::Lookalike;
 use vigilmon_proto::v1;
@@ -172,7 +172,7 @@ impl Problems {
             }
             let text = match (
                 problem.remedy.as_str(),
-                Spelling::of_remedy(&problem.remedy),
+                SuggestedSchedule::of_remedy(&problem.remedy),
             ) {
                 ("", _) => problem.message.clone(),
                 // Convert a suggested schedule from flags to keys, so that it can be pasted.
@@ -268,7 +268,7 @@ impl Problems {
         if lines.len() > SHOWN_MAX {
             let more = lines.len() - SHOWN_MAX;
             lines.truncate(SHOWN_MAX);
-            lines.push(format!("{} not shown", counted(more, "more problem")));
+            lines.push(format!("{} not shown", pluralize(more, "more problem")));
         }
         lines
     }

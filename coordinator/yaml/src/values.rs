@@ -86,11 +86,11 @@ pub fn read_value<M>(node: &Rc<Node>, key: &Key<M>, message: &mut M) {
             set(field, message, Some(spans.collect()));
         }
         ValueType::Count(field) => set(field, message, text.and_then(scalar::count)),
-        ValueType::Truth(field) => {
+        ValueType::Boolean(field) => {
             set(
                 field,
                 message,
-                text.and_then(|text| scalar::truth(text).ok()),
+                text.and_then(|text| scalar::parse_bool(text).ok()),
             );
         }
         ValueType::Texts(field) | ValueType::Names(field) | ValueType::Regions(field) => {
@@ -107,7 +107,7 @@ pub fn read_value<M>(node: &Rc<Node>, key: &Key<M>, message: &mut M) {
         }
         ValueType::Matchers(fields) => fields.set(message, matchers(node)),
         ValueType::RequestHeaders(field) => set(field, message, Some(headers(node, true))),
-        ValueType::AnswerHeaders(field) => set(field, message, Some(headers(node, false))),
+        ValueType::ResponseHeaders(field) => set(field, message, Some(headers(node, false))),
         ValueType::Steps(field) => {
             let step = |node: &Rc<Node>| {
                 let mut step = v1::RouteStep::default();
@@ -219,7 +219,7 @@ fn headers(node: &Node, have_secrets: bool) -> Vec<v1::Header> {
 /// The pairs of a key whose value is a map, label text or a list of headers.
 pub fn key_pairs<M>(node: &Node, key: &Key<M>) -> Vec<(String, String)> {
     match key.value {
-        ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => pairs(node, ':'),
+        ValueType::RequestHeaders(_) | ValueType::ResponseHeaders(_) => pairs(node, ':'),
         _ if key.has_label_text() => {
             let matchers = matchers(node).into_iter();
             let equalities = matchers.filter(|it| it.operator == Operator::Equal);

@@ -118,15 +118,18 @@ async fn attempt(
 ) -> Attempt {
     let (insecure, own) = match kind {
         Kind::Http(spec) => (spec.insecure, http::certificates_for(&server.host, spec)),
-        Kind::Tls(spec) => (spec.options.insecure, Cow::Borrowed(&spec.options.own)),
+        Kind::Tls(spec) => (
+            spec.options.insecure,
+            Cow::Borrowed(&spec.options.certificates),
+        ),
         _ => return Attempt::Inconclusive,
     };
     let peer = Peer {
         host: &server.host,
         port: address.port(),
         insecure,
-        any_name: false,
-        own: &own,
+        accepts_any_host: false,
+        certificates: &own,
         revocations: None,
     };
     let (mut trace, mut is_connected) = (Trace::begin(), false);

@@ -17,7 +17,7 @@ pub(super) use self::stream::Stream;
 use super::failure::Failure;
 use super::{Checker, pause};
 use crate::check::transport::tls;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// The default for [`Target::read_limit`].
 pub(super) const READ_LIMIT: usize = 64 * 1024;
@@ -47,7 +47,7 @@ pub(super) struct Target<'a> {
     /// Whether every certificate is accepted.
     pub(super) insecure: bool,
     /// Whether a trusted certificate is accepted for any hostname.
-    pub(super) any_name: bool,
+    pub(super) accepts_any_host: bool,
     /// The protocols to offer with ALPN. A server rejects a client that offers only other ones.
     pub(super) alpn: &'static [&'static [u8]],
     /// The maximum number of bytes that the whole check reads.
@@ -68,7 +68,7 @@ impl<'a> Target<'a> {
             code,
             over_tls: false,
             insecure: options.insecure,
-            any_name: false,
+            accepts_any_host: false,
             alpn: &[],
             read_limit: READ_LIMIT,
             is_text: false,
@@ -83,7 +83,7 @@ pub(super) fn check<'a>(
     checker: &'a Checker,
     exchange: &'a impl Exchange,
     timeout: Duration,
-) -> BoxFuture<'a, Checked> {
+) -> BoxFuture<'a, CheckOutput> {
     Box::pin(async move {
         let mut session = Session::new(checker, exchange.target(), timeout);
         let deadline = session.deadline;

@@ -56,12 +56,12 @@ pub(super) async fn until<F: Future + ?Sized>(
     stall_threshold: Duration,
     mut future: Pin<Box<F>>,
 ) -> RunResult<F::Output> {
-    let timeout = deadline.saturating_duration_since(clock::by_timers());
+    let timeout = deadline.saturating_duration_since(clock::tokio_now());
     let mut total = Duration::ZERO;
     loop {
-        let due = deadline.min(clock::by_timers() + TICK);
+        let due = deadline.min(clock::tokio_now() + TICK);
         let done = tokio::time::timeout_at(due, future.as_mut()).await.ok();
-        let now = clock::by_timers();
+        let now = clock::tokio_now();
         if now > due + stall_threshold {
             total += now - due;
         }
@@ -85,7 +85,7 @@ mod tests {
     }
 
     fn after(span: Duration) -> Instant {
-        clock::by_timers() + span
+        clock::tokio_now() + span
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,7 +1,7 @@
 //! Recognizes the protocol of a server by its first bytes, and quotes them in a reason.
 
 use vigilmon_model::monitor::{Check, Escaped};
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::redact::SentSecrets;
 use vigilmon_model::text::truncate_after;
 
@@ -61,7 +61,7 @@ pub(super) fn quote(received: &[u8], secrets: &SentSecrets) -> String {
         None => secrets.excerpt(&text, true),
     };
     if masked.is_empty() && !text.trim().is_empty() {
-        return counted(received.len(), "byte");
+        return pluralize(received.len(), "byte");
     }
     let start = truncate_after(&masked, QUOTED_MAX);
     format!("`{}`", Escaped::of(start.as_bytes()))

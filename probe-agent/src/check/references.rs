@@ -22,14 +22,14 @@ use vigilmon_model::network_path::NetworkPath;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::problem::Problems;
 use vigilmon_model::schedule::CheckSpec;
-use vigilmon_runtime::clock::{Stopwatch, by_timers};
+use vigilmon_runtime::clock::{Stopwatch, tokio_now};
 use vigilmon_runtime::settings::Sourced;
 
 use super::Checker;
 use super::addresses::is_public;
 use super::failure::{self, SystemRoutes};
 use super::trace::Phase;
-use crate::probe::{Checked, Probe, RunContext};
+use crate::probe::{CheckOutput, Probe, RunContext};
 
 /// Limited, because a test connects to all references concurrently.
 const REFERENCES_MAX: usize = 16;
@@ -80,7 +80,7 @@ impl Path {
     }
 
     /// The paths on which a check got no response.
-    fn unanswered(checked: &Checked) -> BTreeSet<Self> {
+    fn unanswered(checked: &CheckOutput) -> BTreeSet<Self> {
         let has_address = || {
             checked
                 .observation
@@ -209,7 +209,7 @@ impl WithReferences {
         }
     }
 
-    async fn mark_inconclusive_if_blind(&self, checked: &mut Checked, paths: BTreeSet<Path>) {
+    async fn mark_inconclusive_if_blind(&self, checked: &mut CheckOutput, paths: BTreeSet<Path>) {
         let mut tests = FuturesUnordered::new();
         for path in paths {
             tests.push(async move { (path, self.test(path).await) });
@@ -236,7 +236,7 @@ impl WithReferences {
 
     /// Joins the path's test if it has not started yet, or else schedules a new one.
     async fn test(&self, path: Path) -> Reply {
-        let now = by_timers();
+        let now = tokio_now();
         let (start, reply) = {
             let mut tests = self.tests();
             let newest = tests.newest.entry(path).or_insert((now, Arc::default()));
@@ -250,7 +250,7 @@ impl WithReferences {
     }
 
     async fn probe_all(&self, path: Path) -> Reply {
-        let deadline = by_timers() + TIMEOUT;
+        let deadline = tokio_now() + TIMEOUT;
         let on = |path| {
             let probes: Vec<_> = self
                 .references
@@ -281,7 +281,7 @@ impl WithReferences {
 
     async fn probe(&self, reference: &HostPort, path: Path, deadline: Instant) -> Reply {
         let resolver = &self.checker.resolver;
-        let left = deadline.saturating_duration_since(by_timers());
+        let left = deadline.saturating_duration_since(tokio_now());
         let known = self.tests().addresses.get(reference.host_str()).cloned();
         let mut ips = match (reference.ip(), known) {
             (Some(_), _) if path == Path::Dns => return Reply::NotTested,
@@ -333,14 +333,19 @@ fn reply_of(failed: &Outcome) -> Reply {
 }
 
 impl Probe for WithReferences {
-    async fn check(&self, context: &RunContext, spec: &CheckSpec, timeout: Duration) -> Checked {
+    async fn check(
+        &self,
+        context: &RunContext,
+        spec: &CheckSpec,
+        timeout: Duration,
+    ) -> CheckOutput {
         let watch = Stopwatch::start();
         let mut checked = self.checker.check(context, spec, timeout).await;
         let mut paths = Path::unanswered(&checked);
         // The references test the system resolver, which such a check does not use.
         paths.retain(|path| *path != Path::Dns || !spec.kind.has_custom_resolver());
         if !paths.is_empty() && !self.references.is_empty() {
-            checked.took.get_or_insert(watch.elapsed());
+            checked.duration.get_or_insert(watch.elapsed());
             // Boxed, so that it does not enlarge the futures of checks that get a response.
             Box::pin(self.mark_inconclusive_if_blind(&mut checked, paths)).await;
         }

@@ -21,7 +21,7 @@ use super::failure::Failure;
 use super::http_client::intermediary::Detour;
 use super::pause::{self, RunResult};
 use crate::check::transport::tls;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// The timings and observations of a check. After a redirect, they describe the last hop.
 #[derive(Debug)]
@@ -88,13 +88,13 @@ impl Trace {
 
     /// Records the duration of the current phase.
     pub(super) fn leave(&mut self) {
-        let took = Some(self.since.elapsed());
+        let duration = Some(self.since.elapsed());
         match self.phase {
-            Phase::Dns => self.phases.dns = took,
-            Phase::Connect => self.phases.connect = took,
-            Phase::Tls => self.phases.tls = took,
-            Phase::FirstByte => self.phases.first_byte = took,
-            Phase::Transfer => self.phases.transfer = took,
+            Phase::Dns => self.phases.dns = duration,
+            Phase::Connect => self.phases.connect = duration,
+            Phase::Tls => self.phases.tls = duration,
+            Phase::FirstByte => self.phases.first_byte = duration,
+            Phase::Transfer => self.phases.transfer = duration,
         }
     }
 
@@ -118,7 +118,7 @@ impl Trace {
         &self,
         ran: RunResult<Result<T, Failure>>,
         timeout: Duration,
-    ) -> Result<T, Box<Checked>> {
+    ) -> Result<T, Box<CheckOutput>> {
         Err(match (ran.paused, ran.done) {
             (None, Some(Ok(done))) => return Ok(done),
             (paused, Some(Err(failure)))
@@ -133,7 +133,7 @@ impl Trace {
 
     /// The result after a stall of the process. It is inconclusive, because neither a failure nor
     /// the latency can be attributed to the target.
-    pub(super) fn stalled(&self, pause: Duration) -> Box<Checked> {
+    pub(super) fn stalled(&self, pause: Duration) -> Box<CheckOutput> {
         let pause = duration::rounded(pause);
         let text = format!("the agent stalled for {pause} during the check");
         let hint = "check whether the agent's host was suspended or is short of CPU";
@@ -141,7 +141,7 @@ impl Trace {
         self.failed(Outcome::Inconclusive(reason), hint.to_owned())
     }
 
-    fn failed(&self, mut outcome: Outcome, hint: String) -> Box<Checked> {
+    fn failed(&self, mut outcome: Outcome, hint: String) -> Box<CheckOutput> {
         // The other failure may come from the agent's own IPv6. Its code stays, because a site may
         // refuse IPv4 on purpose.
         if let Outcome::Down(reason) = &mut outcome
@@ -150,18 +150,18 @@ impl Trace {
         {
             reason.text = Reason::new(reason.code, format!("{}; {refusal}", reason.text)).text;
         }
-        Box::new(self.explained(Checked {
+        Box::new(self.explained(CheckOutput {
             phases: self.phases,
             observation: Some(Box::new(self.observation(hint))),
             certificate: self.expiry.clone(),
             trace: Some(self.summary()),
             unanswered: self.unanswered(&outcome),
-            ..Checked::bare(outcome)
+            ..CheckOutput::bare(outcome)
         }))
     }
 
     /// Adds the state of the client certificate to a failure that it may have caused.
-    pub(super) fn explained(&self, mut checked: Checked) -> Checked {
+    pub(super) fn explained(&self, mut checked: CheckOutput) -> CheckOutput {
         if let Some(client_auth) = &self.client_auth {
             client_auth.explain(&mut checked);
         }
@@ -169,7 +169,7 @@ impl Trace {
     }
 
     /// Builds the result of an evaluated check.
-    pub(super) fn to_checked(&self, verdict: Verdict) -> Checked {
+    pub(super) fn to_checked(&self, verdict: Verdict) -> CheckOutput {
         let observation = match verdict.outcome {
             Outcome::Up => None,
             Outcome::Degraded(_) | Outcome::Down(_) | Outcome::Inconclusive(_) => {
@@ -179,12 +179,12 @@ impl Trace {
                 }))
             }
         };
-        Checked {
+        CheckOutput {
             phases: self.phases,
             observation,
             certificate: self.expiry.clone(),
             trace: Some(self.summary()),
-            ..Checked::bare(verdict.outcome)
+            ..CheckOutput::bare(verdict.outcome)
         }
     }
 

@@ -16,14 +16,14 @@ use vigilmon_runtime::settings::{Settings, Sourced, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::{networks, proxy, tls};
 
-use super::{Flags, Plan, Surroundings, token};
+use super::{Environment, Flags, Plan, token};
 use crate::check::references;
 use crate::options::{Coordinators, InvalidCoordinator, Options};
 
 const FILTER_DEFAULT: &str = "info";
 
 /// Validates all settings. Problems with the config file itself are listed last.
-pub(super) fn check(flags: &Flags, env: &Surroundings) -> Result<Plan, Problems> {
+pub(super) fn check(flags: &Flags, env: &Environment) -> Result<Plan, Problems> {
     let file = flags.config.as_deref().map(Settings::read);
     let mut file = file.unwrap_or_default();
     let mut problems = Problems::none();
@@ -176,7 +176,7 @@ fn check_region(
 fn check_name(
     setting: Option<Sourced<String>>,
     bound: Option<&Name>,
-    env: &Surroundings,
+    env: &Environment,
     problems: &mut Problems,
 ) -> Option<Name> {
     let host = env

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use vigilmon_model::problem::Problems;
-use vigilmon_model::scalar::truth;
+use vigilmon_model::scalar::parse_bool;
 use vigilmon_runtime::settings::Settings;
 
 use super::scripts::{ScriptFlags, ScriptOptions};
@@ -13,7 +13,7 @@ pub struct CheckFlags {
     #[command(flatten)]
     scripts: ScriptFlags,
     /// Do not download certificate revocation lists from CAs
-    #[arg(long, env = "VIGILMON_NO_REVOCATION_CHECKS", value_parser = truth, num_args = 0, default_missing_value = "true")]
+    #[arg(long, env = "VIGILMON_NO_REVOCATION_CHECKS", value_parser = parse_bool, num_args = 0, default_missing_value = "true")]
     no_revocation_checks: Option<bool>,
 }
 
@@ -27,7 +27,7 @@ pub struct CheckOptions {
 
 impl CheckFlags {
     pub fn check(&self, file: &mut Settings, problems: &mut Problems) -> CheckOptions {
-        let in_file = file.truth("no_revocation_checks").map(|it| it.value);
+        let in_file = file.boolean("no_revocation_checks").map(|it| it.value);
         CheckOptions {
             scripts: self.scripts.check(file, problems),
             no_revocation_checks: self.no_revocation_checks.or(in_file).unwrap_or(false),

@@ -4,8 +4,8 @@ use super::*;
 
 mod join;
 
-fn token(text: &str) -> Surroundings {
-    Surroundings {
+fn token(text: &str) -> Environment {
+    Environment {
         token: Some(text.to_owned()),
         host_name: Some("probe-7\n".to_owned()),
         state_directory: None,
@@ -44,7 +44,7 @@ fn all_problems_are_reported_together() {
         "--checks=none",
         "--log-format=xml",
     ]);
-    let problems = flags.check(&Surroundings::default()).unwrap_err();
+    let problems = flags.check(&Environment::default()).unwrap_err();
     let fields: Vec<_> = problems
         .as_slice()
         .iter()
@@ -66,7 +66,7 @@ fn all_problems_are_reported_together() {
 
 #[test]
 fn an_agent_token_requires_a_coordinator_a_region_and_a_name() {
-    let environment = Surroundings {
+    let environment = Environment {
         host_name: None,
         ..token("vta_0123")
     };
@@ -83,7 +83,7 @@ fn the_data_directory_comes_from_the_flag_then_the_file_then_systemd() {
     std::fs::write(&path, "data_dir = \"state\"\n").unwrap();
     let config = format!("--config={}", path.display());
     let data = |arguments: &[&str], state: Option<&str>| {
-        let environment = Surroundings {
+        let environment = Environment {
             state_directory: state.map(PathBuf::from),
             ..token("vta_0123")
         };
@@ -204,7 +204,7 @@ fn flags_override_the_config_file() {
     "#;
     std::fs::write(&path, text).unwrap();
     let config = format!("--config={}", path.display());
-    let nothing = Surroundings::default();
+    let nothing = Environment::default();
     let plan = parse(&[&config]).check(&nothing).unwrap();
     assert_eq!(plan.options.name.as_str(), "eu-west-1");
     assert_eq!(
@@ -234,7 +234,7 @@ fn all_config_file_problems_are_reported_with_line_numbers() {
                 token_file = \"nowhere\"\n[limits]\nchecks = \"many\"\n[metrics]\nlisten = \"x\"\n";
     std::fs::write(&path, text).unwrap();
     let flags = parse(&[&format!("--config={}", path.display()), "--name=p-1"]);
-    let problems = flags.check(&Surroundings::default()).unwrap_err();
+    let problems = flags.check(&Environment::default()).unwrap_err();
     let message = problems.to_string();
     for place in [
         "2: coordinator",

@@ -14,7 +14,7 @@ use vigilmon_runtime::{fault, random};
 
 use super::Runner;
 use crate::check::addresses::proves_ipv6_uplink;
-use crate::probe::{Checked, Probe, RunContext};
+use crate::probe::{CheckOutput, Probe, RunContext};
 
 /// Further address checks wait for a later check of their monitor.
 const RUNNING_MAX: usize = 16;
@@ -27,10 +27,10 @@ impl<P: Probe> Runner<P> {
         &mut self,
         run: &DueRun,
         context: RunContext,
-        checked: &mut Checked,
+        checked: &mut CheckOutput,
         now: Now,
     ) {
-        let key = (run.monitor, run.meaning);
+        let key = (run.monitor, run.check_hash);
         if !matches!(checked.outcome, Outcome::Up | Outcome::Degraded(_)) {
             return;
         }

@@ -16,7 +16,7 @@ use vigilmon_model::time::Time;
 use vigilmon_runtime::clock;
 
 use super::Runner;
-use crate::probe::{Checked, Probe, RunContext};
+use crate::probe::{CheckOutput, Probe, RunContext};
 use crate::threads::ThreadTime;
 
 /// A probe needs at most its timeout plus a test of the reference servers. A check that exceeds its
@@ -41,10 +41,10 @@ pub(super) struct RunningCheck {
 /// thread and for the runner.
 #[derive(Debug)]
 pub(super) struct FinishedCheck {
-    checked: Checked,
+    checked: CheckOutput,
     context: RunContext,
     started: Now,
-    took: Duration,
+    duration: Duration,
     time: ThreadTime,
 }
 
@@ -66,7 +66,7 @@ impl<P: Probe> Runner<P> {
                 Effect::Overloaded(run) => {
                     let text = "the agent is overloaded: the check could not start in time";
                     let reason = Reason::new(ReasonCode::AgentOverload, text);
-                    let checked = Checked::bare(Outcome::Inconclusive(reason));
+                    let checked = CheckOutput::bare(Outcome::Inconclusive(reason));
                     self.report_result(&run, now.wall, Duration::ZERO, checked);
                 }
                 Effect::Missed {
@@ -79,19 +79,19 @@ impl<P: Probe> Runner<P> {
                     from: first,
                     to: last,
                     count,
-                    why: GapReason::Missed,
+                    reason: GapReason::Missed,
                 })),
-                Effect::Refused {
+                Effect::Rejected {
                     nonce,
-                    answer_only: true,
-                    refusal,
+                    result_only: true,
+                    rejection,
                 } => {
-                    let text = refusal.to_string();
-                    let answer = Err(Reason::new(ReasonCode::AgentOverload, text));
-                    self.session(agent::Input::Answered { nonce, answer });
+                    let text = rejection.to_string();
+                    let response = Err(Reason::new(ReasonCode::AgentOverload, text));
+                    self.session(agent::Input::CheckFinished { nonce, response });
                 }
                 // No response is needed: the confirmation round ends at its deadline.
-                Effect::Refused { .. } => {}
+                Effect::Rejected { .. } => {}
             }
         }
     }
@@ -100,19 +100,19 @@ impl<P: Probe> Runner<P> {
         let (probe, clock) = (self.probe.clone(), self.clock.clone());
         let (spec, timeout) = (run.check.clone(), run.timeout);
         let (runtime, load) = self.balancer.select(spawned_at.monotonic);
-        let context = RunContext::new(run.answer_only);
+        let context = RunContext::new(run.result_only);
         let check = async move {
             let started = clock.now();
             let (checked, time) = {
                 let check = pin!(probe.check(&context, &spec, timeout));
                 load.measure(&clock, check).await
             };
-            let took = clock.monotonic().saturating_sub(started.monotonic);
+            let duration = clock.monotonic().saturating_sub(started.monotonic);
             FinishedCheck {
                 checked,
                 context,
                 started,
-                took,
+                duration,
                 time,
             }
         };
@@ -131,7 +131,7 @@ impl<P: Probe> Runner<P> {
 
     /// Aborts hung checks.
     pub(super) fn abort_overdue(&mut self) {
-        let next = clock::by_timers() + OVERDUE_SCAN_INTERVAL;
+        let next = clock::tokio_now() + OVERDUE_SCAN_INTERVAL;
         self.overdue.as_mut().reset(next);
         let now = self.clock.now().monotonic;
         for running in self.running.values() {
@@ -159,10 +159,10 @@ impl<P: Probe> Runner<P> {
             };
             let now = self.clock.now().monotonic;
             FinishedCheck {
-                checked: Checked::bare(Outcome::Inconclusive(internal_failure(text))),
+                checked: CheckOutput::bare(Outcome::Inconclusive(internal_failure(text))),
                 context: RunContext::default(),
                 started: running.spawned_at,
-                took: now.saturating_sub(running.spawned_at.monotonic),
+                duration: now.saturating_sub(running.spawned_at.monotonic),
                 time: ThreadTime::default(),
             }
         });
@@ -172,7 +172,7 @@ impl<P: Probe> Runner<P> {
             .monotonic
             .saturating_sub(running.spawned_at.monotonic);
         running.run.lateness += waited;
-        let took = finished.checked.took.unwrap_or(finished.took);
+        let duration = finished.checked.duration.unwrap_or(finished.duration);
         running.ticket.record(&finished.checked.outcome);
         self.follow_up_addresses(
             &running.run,
@@ -186,7 +186,7 @@ impl<P: Probe> Runner<P> {
             true => finished.checked.inverted(&running.run.check.kind),
             false => finished.checked,
         };
-        self.report_result(&running.run, finished.started.wall, took, checked);
+        self.report_result(&running.run, finished.started.wall, duration, checked);
         self.schedule(schedule::Input::Finished(running.ticket));
     }
 
@@ -196,22 +196,28 @@ impl<P: Probe> Runner<P> {
         if time.delay.is_zero() {
             return;
         }
-        time.discard_if_delayed(outcome, finished.took);
+        time.discard_if_delayed(outcome, finished.duration);
         if outcome.reason().map(|it| it.code) == Some(ReasonCode::AgentOverload) {
             self.scheduler.record_cpu_shortage(self.clock.now());
         }
     }
 
     /// Passes a check's result to the session.
-    fn report_result(&mut self, run: &DueRun, started: Time, took: Duration, checked: Checked) {
+    fn report_result(
+        &mut self,
+        run: &DueRun,
+        started: Time,
+        duration: Duration,
+        checked: CheckOutput,
+    ) {
         self.metrics.record_check(checked.outcome.kind().as_str());
         let result = CheckResult {
             monitor: run.monitor,
             agent: NO_AGENT,
             run: run.run,
-            meaning: run.meaning,
+            check_hash: run.check_hash,
             started,
-            took,
+            duration,
             lateness: run.lateness,
             outcome: checked.outcome,
             phases: checked.phases,
@@ -220,11 +226,11 @@ impl<P: Probe> Runner<P> {
             trace: checked.trace,
         };
         let input = match run.run {
-            Run::Asked { nonce, .. } if run.answer_only => agent::Input::Answered {
+            Run::OnDemand { nonce, .. } if run.result_only => agent::Input::CheckFinished {
                 nonce,
-                answer: Ok(Box::new(result)),
+                response: Ok(Box::new(result)),
             },
-            Run::Asked { .. } | Run::Slot(_) => agent::Input::Produced(result),
+            Run::OnDemand { .. } | Run::Slot(_) => agent::Input::Produced(result),
         };
         self.session(input);
     }

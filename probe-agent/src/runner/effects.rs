@@ -5,8 +5,8 @@ use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::schedule;
 use vigilmon_model::schedule::{CheckRequest, CompactAssignment, Target};
 use vigilmon_model::session::agent;
-use vigilmon_model::session::agent::{Change, Effect, RunNow, What};
-use vigilmon_model::session::assignment::{Reject, RejectWhy};
+use vigilmon_model::session::agent::{Change, Effect, OnDemandTarget, RunNow};
+use vigilmon_model::session::assignment::{MonitorRejectionReason, Reject};
 use vigilmon_model::session::messages::{AgentMessage, ClockReport, CloseReason, Health};
 use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
 use vigilmon_runtime::random;
@@ -87,7 +87,7 @@ impl<P: Probe> Runner<P> {
     }
 
     pub(super) fn send(&mut self, mut message: AgentMessage) {
-        if let AgentMessage::Pulse(keepalive) = &mut message {
+        if let AgentMessage::Keepalive(keepalive) = &mut message {
             let load = self.scheduler.take_load();
             let mut faults = self.probe.faults();
             faults.extend(self.scheduler.overload(self.clock.now()));
@@ -154,18 +154,18 @@ impl<P: Probe> Runner<P> {
 
     fn run_now(&mut self, run: RunNow) {
         let delay = run.first_at.since(self.clock.now().wall);
-        let target = match run.what {
-            What::Monitor(assignment) => Target::Assigned(assignment.monitor),
-            What::Inline(spec) => Target::Inline(spec),
+        let target = match run.target {
+            OnDemandTarget::Monitor(assignment) => Target::Assigned(assignment.monitor),
+            OnDemandTarget::Inline(spec) => Target::Inline(spec),
         };
-        self.schedule(schedule::Input::Ask(CheckRequest {
+        self.schedule(schedule::Input::Request(CheckRequest {
             nonce: run.nonce,
             target,
             count: run.count,
             spacing: run.spacing,
             delay,
             timeout: Some(run.timeout),
-            answer_only: run.answer,
+            result_only: run.returns_results,
         }));
     }
 
@@ -203,7 +203,7 @@ fn denied(assignment: &CompactAssignment, policy: &AddressPolicy) -> Option<Reje
     let denied = policy.check(ip).err()?;
     Some(Reject {
         monitor: assignment.monitor(),
-        why: RejectWhy::AddressDenied,
+        reason: MonitorRejectionReason::AddressDenied,
         text: format!("{denied}; {}", policy.remedy(&denied)),
     })
 }

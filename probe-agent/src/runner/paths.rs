@@ -7,11 +7,11 @@ use vigilmon_model::network_path::port_to_trace;
 use vigilmon_model::schedule::DueRun;
 
 use super::Runner;
-use crate::probe::{Checked, Probe};
+use crate::probe::{CheckOutput, Probe};
 
 impl<P: Probe> Runner<P> {
     /// Adds the monitor's path to a check that got no response, or starts to trace it.
-    pub(super) fn follow_up_path(&mut self, run: &DueRun, checked: &mut Checked) {
+    pub(super) fn follow_up_path(&mut self, run: &DueRun, checked: &mut CheckOutput) {
         if !checked.outcome.is_conclusive() {
             return;
         }
@@ -24,12 +24,12 @@ impl<P: Probe> Runner<P> {
             return self.cancel_discarded_trace();
         };
         let now = self.clock.now();
-        if let Some(path) = self.paths.get(run.monitor, run.meaning) {
+        if let Some(path) = self.paths.get(run.monitor, run.check_hash) {
             let hint = &mut checked.observation.get_or_insert_default().hint;
             *hint = format!("{hint}\n{path}").trim_start().to_owned();
         } else if self.scheduler.is_assigned(run.monitor)
             && self.scheduler.overload(now).is_none()
-            && self.paths.start(run.monitor, run.meaning, now.monotonic)
+            && self.paths.start(run.monitor, run.check_hash, now.monotonic)
         {
             tracing::debug!(monitor = %run.monitor, "tracing the network path");
             let (probe, addresses, at) = (

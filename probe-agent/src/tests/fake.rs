@@ -128,7 +128,7 @@ impl Session {
             agent: AgentId::from_bytes([6; 16]),
             protocol: 1,
             credits: 1000,
-            pulse: Duration::from_secs(5),
+            keepalive_interval: Duration::from_secs(5),
             epoch: Epoch::from_bytes([7; 16]),
             sync,
             scope: 0,

@@ -17,7 +17,7 @@ use vigilmon_proto::v1::agent_message::Message;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::supervisor::Supervisor;
 
-use crate::probe::{Checked, Probe, RunContext};
+use crate::probe::{CheckOutput, Probe, RunContext};
 use crate::{Agent, Coordinators, Options};
 
 use super::fake::{Fake, TOKEN, WAIT_TIMEOUT};
@@ -26,15 +26,20 @@ use super::fake::{Fake, TOKEN, WAIT_TIMEOUT};
 struct Scripted;
 
 impl Probe for Scripted {
-    async fn check(&self, _context: &RunContext, spec: &CheckSpec, _timeout: Duration) -> Checked {
+    async fn check(
+        &self,
+        _context: &RunContext,
+        spec: &CheckSpec,
+        _timeout: Duration,
+    ) -> CheckOutput {
         match spec.kind.host() {
             "down.example" => {
                 let reason = Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable");
-                Checked::bare(Outcome::Down(reason))
+                CheckOutput::bare(Outcome::Down(reason))
             }
             "broken.example" => panic!("intentional panic in a check"),
             "hanging.example" => std::future::pending().await,
-            _ => Checked::bare(Outcome::Up),
+            _ => CheckOutput::bare(Outcome::Up),
         }
     }
 }
@@ -68,7 +73,7 @@ fn monitor(n: u8, url: &str) -> Assignment {
     Assignment {
         project: 0,
         monitor: MonitorId::from_bytes([n; 16]),
-        meaning: CheckHash(u64::from(n)),
+        check_hash: CheckHash(u64::from(n)),
         spec_hash: u64::from(n),
         interval: Duration::from_secs(86_400),
         place: Place::ALONE,
@@ -191,8 +196,8 @@ async fn an_inline_on_demand_check_returns_its_result() {
             spacing: Duration::ZERO,
             delay: Duration::ZERO,
             timeout: None,
-            what: Target::Inline(Some(check("https://down.example/"))),
-            answer: true,
+            target: Target::Inline(Some(check("https://down.example/"))),
+            returns_results: true,
         }))
         .await;
     let answer = session

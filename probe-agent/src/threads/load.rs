@@ -124,12 +124,12 @@ impl Load {
 
 impl ThreadTime {
     /// Makes the outcome of a check inconclusive if the delay may have caused it.
-    pub(crate) fn discard_if_delayed(self, outcome: &mut Outcome, took: Duration) {
+    pub(crate) fn discard_if_delayed(self, outcome: &mut Outcome, duration: Duration) {
         use ReasonCode::{DnsFailure, Latency, OauthToken, PingLoss, Timeout};
         let delay = self.delay.min(DELAY_MAX);
         if let Outcome::Down(reason) | Outcome::Degraded(reason) = outcome
             && [Timeout, Latency, PingLoss, DnsFailure, OauthToken].contains(&reason.code)
-            && delay * DELAY_SHARE_DIVISOR > took
+            && delay * DELAY_SHARE_DIVISOR > duration
         {
             let delay = duration::rounded(delay);
             let text = format!("CPU saturation on the agent delayed the check by up to {delay}");

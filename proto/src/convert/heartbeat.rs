@@ -3,8 +3,8 @@
 //! Only `common` validates drafts. This module rejects only values that a draft cannot represent.
 
 use vigilmon_common::heartbeat::{
-    Cron, Heartbeat, HeartbeatDraft, HeartbeatFacts, HeartbeatSpec, HeartbeatStatus, Mark, OpenRun,
-    Ping, Schedule, View, slug,
+    Cron, Heartbeat, HeartbeatDetails, HeartbeatDraft, HeartbeatSpec, HeartbeatStatus, Mark,
+    OpenRun, Ping, Schedule, View, slug,
 };
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
@@ -237,8 +237,8 @@ impl From<HeartbeatStatus> for v1::HeartbeatStatus {
     }
 }
 
-impl From<&HeartbeatFacts> for v1::HeartbeatFacts {
-    fn from(facts: &HeartbeatFacts) -> Self {
+impl From<&HeartbeatDetails> for v1::HeartbeatFacts {
+    fn from(facts: &HeartbeatDetails) -> Self {
         Self {
             state: v1::HeartbeatStatus::from(facts.state).into(),
             schedule: Some(match &facts.schedule {

@@ -45,7 +45,11 @@ pub fn incident_to_wire(
         severity: v1::Severity::from(incident.severity).into(),
         status: v1::IncidentStatus::from(incident.status).into(),
         subject: Some(subject_to_wire(&incident.subject)),
-        named: incident.named.iter().map(ToString::to_string).collect(),
+        named: incident
+            .affected_regions
+            .iter()
+            .map(ToString::to_string)
+            .collect(),
         reason: Some((&incident.reason).into()),
         down_ancestors: Vec::new(),
         affected_dependents: None,
@@ -125,7 +129,7 @@ fn subject_to_wire(subject: &Subject) -> v1::incident::Subject {
             source_url: facts.annotations.source_url().map(str::to_owned),
         }),
         Subject::System(facts) => v1::incident::Subject::System(v1::SystemFacts {
-            about: facts.about.clone(),
+            about: facts.resource.clone(),
             summary: facts.summary.clone(),
             affected: facts.affected.clone(),
         }),
@@ -153,7 +157,7 @@ fn evidence_to_wire(evidence: &Evidence) -> v1::Evidence {
         rule: evidence.rule.clone(),
         policy: evidence.policy.clone(),
         required: evidence.required.into(),
-        otherwise: evidence.otherwise.clone(),
+        otherwise: evidence.counterfactual.clone(),
         regions: evidence.regions.iter().map(region_to_wire).collect(),
         heartbeat: evidence.heartbeat.as_ref().map(Into::into),
     }
@@ -162,9 +166,9 @@ fn evidence_to_wire(evidence: &Evidence) -> v1::Evidence {
 fn region_to_wire(region: &RegionEvidence) -> v1::RegionEvidence {
     v1::RegionEvidence {
         region: region.region.to_string(),
-        standing: v1::Standing::from(region.standing).into(),
+        standing: v1::Standing::from(region.vote_state).into(),
         confirmed: region.confirmed,
-        because: region.because.clone(),
+        because: region.no_vote_reason.clone(),
         agents: region.agents.iter().map(agent_to_wire).collect(),
     }
 }
@@ -178,8 +182,8 @@ fn agent_to_wire(agent: &AgentEvidence) -> v1::AgentEvidence {
             .into(),
         reason: agent.reason.as_ref().map(Into::into),
         age: Some(duration(agent.age)),
-        run_start_time: agent.run_started.map(timestamp),
-        run_length: agent.run_length,
+        run_start_time: agent.streak_started_at.map(timestamp),
+        run_length: agent.streak_length,
     }
 }
 
@@ -188,7 +192,7 @@ fn tally(evidence: &Evidence) -> v1::RegionTally {
         let regions = evidence
             .regions
             .iter()
-            .filter(|one| one.standing == vote_state);
+            .filter(|one| one.vote_state == vote_state);
         regions.map(|one| one.region.to_string()).collect()
     };
     v1::RegionTally {

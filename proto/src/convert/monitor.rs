@@ -53,7 +53,7 @@ pub fn draft_over(
     let kind = check.kind.as_ref();
     let kind = kind.and_then(|kind| kind_draft_from_wire(kind, &mut check_problems));
     if let Some(kind) = &kind {
-        problems.extend_below(kind.as_str(), check_problems);
+        problems.extend_with_prefix(kind.as_str(), check_problems);
     }
     MonitorDraft {
         name: text(name),
@@ -269,15 +269,15 @@ fn region_to_wire(view: &RegionView) -> v1::RegionState {
     v1::RegionState {
         declined: view.declines,
         region: view.region.to_string(),
-        standing: v1::Standing::from(view.standing).into(),
+        standing: v1::Standing::from(view.vote_state).into(),
         age: view.age.map(duration),
         outcome: view
             .outcome
             .map_or(v1::Outcome::Unspecified, Into::into)
             .into(),
         reason: view.reason.as_ref().map(Into::into),
-        because: view.because.clone(),
-        took: view.took.map(duration),
+        because: view.no_vote_reason.clone(),
+        took: view.duration.map(duration),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vigilmon_common::objective::{Figures, Objective, ObjectiveDraft};
+use vigilmon_common::objective::{Objective, ObjectiveDraft, ObjectiveStats};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::uptime::Percent;
 
@@ -28,8 +28,8 @@ pub fn objective_to_wire(objective: &Objective, project: &str) -> v1::Objective 
 }
 
 #[must_use]
-pub fn figures_to_wire(figures: &Figures) -> v1::ObjectiveState {
-    let Figures { uptime, budget, .. } = figures;
+pub fn figures_to_wire(figures: &ObjectiveStats) -> v1::ObjectiveState {
+    let ObjectiveStats { uptime, budget, .. } = figures;
     let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
     // Unlike `as_secs_f64`, one division yields the shortest decimal number.
     let seconds = |span: Duration| span.as_millis() as f64 / 1000.0;

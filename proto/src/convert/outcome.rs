@@ -160,7 +160,7 @@ fn step_to_wire(step: &StepResult) -> v1::StepResult {
         name: step.name.clone(),
         outcome: step.outcome_name().to_owned(),
         status_code: step.status_code.map(u32::from),
-        latency_us: step.took.map(micros),
+        latency_us: step.duration.map(micros),
     }
 }
 
@@ -170,7 +170,7 @@ fn step_from_wire(wire: &v1::StepResult) -> Result<StepResult, InvalidMessage> {
         name: name.replace(char::is_control, " "),
         outcome: OutcomeKind::from_name(&wire.outcome),
         status_code: status_code("StepResult", wire.status_code)?,
-        took: wire.latency_us.map(Duration::from_micros),
+        duration: wire.latency_us.map(Duration::from_micros),
     };
     if step.outcome_name() != wire.outcome {
         let problem = "this version does not support the outcome";

@@ -24,14 +24,14 @@ pub fn result_to_wire(result: &CheckResult, sent: Time) -> v1::Result {
     let (outcome, reason) = outcome_to_wire(&result.outcome);
     let run = match result.run {
         Run::Slot(slot) => v1::result::Run::SlotMs(slot.as_millis()),
-        Run::Asked { nonce, n } => v1::result::Run::Asked(v1::AskedRun { nonce, n }),
+        Run::OnDemand { nonce, n } => v1::result::Run::Asked(v1::AskedRun { nonce, n }),
     };
     v1::Result {
         monitor: id_bytes(result.monitor.as_bytes()),
         run: Some(run),
-        meaning: result.meaning.0,
+        meaning: result.check_hash.0,
         age_ms: millis(sent.since(result.started)),
-        took_us: micros(result.took),
+        took_us: micros(result.duration),
         lateness_us: micros(result.lateness),
         outcome: outcome.into(),
         reason,
@@ -71,7 +71,7 @@ pub fn result_from_wire(
         .ok_or_else(|| InvalidMessage::absent("Result", "run"))?
     {
         v1::result::Run::SlotMs(slot) => Run::Slot(Time::from_millis(slot)),
-        v1::result::Run::Asked(on_demand) => Run::Asked {
+        v1::result::Run::Asked(on_demand) => Run::OnDemand {
             nonce: on_demand.nonce,
             n: on_demand.n,
         },
@@ -84,9 +84,9 @@ pub fn result_from_wire(
         monitor: MonitorId::from_bytes(id16("Result", "monitor", &wire.monitor)?),
         agent,
         run,
-        meaning: CheckHash(wire.meaning),
+        check_hash: CheckHash(wire.meaning),
         started: received - Duration::from_millis(wire.age_ms),
-        took: Duration::from_micros(wire.took_us),
+        duration: Duration::from_micros(wire.took_us),
         lateness: Duration::from_micros(wire.lateness_us),
         outcome: outcome_from_wire("Result", wire.outcome, wire.reason)?,
         phases: wire.phases.map(Into::into).unwrap_or_default(),
@@ -114,11 +114,11 @@ impl From<&SummaryEntry> for v1::SummaryEntry {
         let (outcome, reason) = outcome_to_wire(&entry.outcome);
         Self {
             monitor: id_bytes(entry.monitor.as_bytes()),
-            meaning: entry.meaning.0,
+            meaning: entry.check_hash.0,
             outcome: outcome.into(),
             reason,
             age_ms: millis(entry.age),
-            run_length: entry.run_length,
+            run_length: entry.streak_length,
             run_age_ms: millis(entry.run_age),
             other_age_ms: entry.other_age.map(millis),
         }
@@ -153,10 +153,10 @@ impl TryFrom<v1::SummaryEntry> for SummaryEntry {
         }
         Ok(Self {
             monitor: MonitorId::from_bytes(id16(NAME, "monitor", &wire.monitor)?),
-            meaning: CheckHash(wire.meaning),
+            check_hash: CheckHash(wire.meaning),
             outcome,
             age: Duration::from_millis(wire.age_ms),
-            run_length: wire.run_length,
+            streak_length: wire.run_length,
             run_age: Duration::from_millis(wire.run_age_ms),
             other_age: wire.other_age_ms.map(Duration::from_millis),
         })
@@ -169,7 +169,7 @@ pub fn stored_to_wire(result: &CheckResult, region: &str) -> v1::CheckResult {
     let (outcome, reason) = outcome_to_wire(&result.outcome);
     let slot = match result.run {
         Run::Slot(slot) => Some(timestamp(slot)),
-        Run::Asked { .. } => None,
+        Run::OnDemand { .. } => None,
     };
     v1::CheckResult {
         monitor: result.monitor.to_string(),
@@ -177,7 +177,7 @@ pub fn stored_to_wire(result: &CheckResult, region: &str) -> v1::CheckResult {
         agent: result.agent.to_string(),
         slot_time: slot,
         start_time: Some(timestamp(result.started)),
-        took: Some(duration(result.took)),
+        took: Some(duration(result.duration)),
         lateness: Some(duration(result.lateness)),
         outcome: outcome.into(),
         reason,

@@ -2,11 +2,11 @@
 
 use vigilmon_common::id::{ChannelId, RouteId};
 use vigilmon_common::incident::Scope;
-use vigilmon_common::notify::explain::{By, Explanation, Passed, SelectedChannel};
+use vigilmon_common::notify::explain::{Explanation, SelectedBy, SelectedChannel, UnmatchedRoute};
 use vigilmon_common::notify::route::{RouteDraft, StepDraft};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::steps::STEPS_MAX;
-use vigilmon_common::notify::unheard::Unrouted;
+use vigilmon_common::notify::unrouted::Unrouted;
 use vigilmon_common::problem::Problems;
 
 use super::monitor::severity_from_wire;
@@ -18,7 +18,7 @@ const UNROUTED_NAMES_MAX: usize = 100;
 
 /// The unrouted monitors and heartbeats for a response, or `None` if there are none.
 #[must_use]
-pub fn unheard_to_wire(unrouted: &Unrouted) -> Option<v1::Unheard> {
+pub fn unrouted_to_wire(unrouted: &Unrouted) -> Option<v1::Unheard> {
     let names = unrouted.names.iter().take(UNROUTED_NAMES_MAX);
     (!unrouted.names.is_empty()).then(|| v1::Unheard {
         names: names.map(ToString::to_string).collect(),
@@ -34,7 +34,7 @@ pub fn explanation_to_wire(explanation: &Explanation, routing: &Routing) -> v1::
         scope: v1::Scope::from(explanation.scope).into(),
         severity: v1::Severity::from(explanation.severity).into(),
         heard: explanation
-            .heard
+            .selected
             .iter()
             .map(|h| recipient_to_wire(h, routing))
             .collect(),
@@ -63,29 +63,32 @@ fn recipient_to_wire(recipient: &SelectedChannel, routing: &Routing) -> v1::Hear
     }
 }
 
-fn picked_by(by: By, routing: &Routing) -> v1::PickedBy {
+fn picked_by(by: SelectedBy, routing: &Routing) -> v1::PickedBy {
     use v1::picked_by::Picker;
     let rule = match by {
-        By::Route(route) => Picker::Route(route_name(route, routing)),
-        By::Step(route, number) => Picker::Step(v1::PickingStep {
+        SelectedBy::Route(route) => Picker::Route(route_name(route, routing)),
+        SelectedBy::Step(route, number) => Picker::Step(v1::PickingStep {
             route: route_name(route, routing),
             number: u32::try_from(number).unwrap_or(u32::MAX),
         }),
-        By::Notify => Picker::Notify(()),
-        By::Default => Picker::DefaultRule(()),
-        By::Rotation(rotation) => Picker::Rotation(channel_name(rotation, routing)),
+        SelectedBy::Notify => Picker::Notify(()),
+        SelectedBy::Default => Picker::DefaultRule(()),
+        SelectedBy::Rotation(rotation) => Picker::Rotation(channel_name(rotation, routing)),
     };
     v1::PickedBy { picker: Some(rule) }
 }
 
-fn skipped_route_to_wire(skipped: &Passed, routing: &Routing) -> v1::PassedRoute {
-    let because = skipped.because.iter().map(|because| v1::PassedBecause {
-        matcher: because.matcher.to_owned(),
-        text: because.text.clone(),
-    });
+fn skipped_route_to_wire(skipped: &UnmatchedRoute, routing: &Routing) -> v1::PassedRoute {
+    let mismatches = skipped
+        .mismatches
+        .iter()
+        .map(|mismatches| v1::PassedBecause {
+            matcher: mismatches.matcher.to_owned(),
+            text: mismatches.text.clone(),
+        });
     v1::PassedRoute {
         route: route_name(skipped.route, routing),
-        because: because.collect(),
+        because: mismatches.collect(),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use vigilmon_common::duration as text;
 use vigilmon_common::monitor::draft::REGIONAL_AFTER_DEFAULT;
-use vigilmon_common::monitor::{Known, MonitorSpec};
+use vigilmon_common::monitor::{MonitorSpec, ValidationContext};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::simulation::{PolicyOutcome, Report, SIMULATED_KEYS, SimulatedIncident};
 
@@ -59,7 +59,9 @@ impl v1::SimulatePolicyRequest {
         };
         let mut problems = Problems::none();
         // The policy refers to no other object, so references need no validation.
-        match edited_noting(stored, &update, &mask, &mut problems).check(&Known::default()) {
+        match edited_noting(stored, &update, &mask, &mut problems)
+            .check(&ValidationContext::default())
+        {
             Ok(spec) => problems.or(spec),
             Err(more) => {
                 problems.extend(more);

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use vigilmon_common::monitor::http::{Basic, DegradedLatency, Header, IpFamily};
-use vigilmon_common::monitor::{Kind, OwnCertificates};
+use vigilmon_common::monitor::{CustomCertificates, Kind};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 
@@ -81,14 +81,14 @@ pub fn kind_from_wire(wire: &WireKind) -> Result<Option<Kind>, Problems> {
     }
 }
 
-pub(crate) fn client_cert(certificates: &OwnCertificates) -> String {
+pub(crate) fn client_cert(certificates: &CustomCertificates) -> String {
     let client = certificates.client.as_ref();
     client
         .map(|client| client.certificate.clone())
         .unwrap_or_default()
 }
 
-pub(crate) fn client_key(certificates: &OwnCertificates) -> String {
+pub(crate) fn client_key(certificates: &CustomCertificates) -> String {
     let client = certificates.client.as_ref();
     client
         .map(|client| client.key.expose().to_owned())

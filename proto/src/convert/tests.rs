@@ -9,7 +9,7 @@ use vigilmon_common::monitor::{CheckHash, Kind};
 use vigilmon_common::outcome::Outcome;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::result::{CheckResult, Phases, Run};
-use vigilmon_common::session::assignment::{Assigned, RejectWhy};
+use vigilmon_common::session::assignment::{Assigned, MonitorRejectionReason};
 
 use super::result::{result_from_wire, result_to_wire};
 use super::session::{
@@ -68,9 +68,9 @@ fn sample_result(outcome: Outcome) -> CheckResult {
         monitor: MonitorId::from_bytes([1; 16]),
         agent: AGENT,
         run: Run::Slot(SENT - Duration::from_secs(1)),
-        meaning: CheckHash(0x1234_5678_9abc_def0),
+        check_hash: CheckHash(0x1234_5678_9abc_def0),
         started: SENT - Duration::from_millis(990),
-        took: Duration::from_millis(42),
+        duration: Duration::from_millis(42),
         lateness: Duration::from_micros(900),
         outcome,
         phases: Phases::default(),
@@ -177,7 +177,10 @@ fn a_monitor_of_an_unknown_kind_is_rejected_and_counts_in_the_digest() {
         };
         match super::session::assigned_from_wire(wire).unwrap() {
             Assigned::Unreadable { spec_hash, reject } => {
-                assert_eq!((spec_hash, reject.why), (77, RejectWhy::Unsupported));
+                assert_eq!(
+                    (spec_hash, reject.reason),
+                    (77, MonitorRejectionReason::Unsupported)
+                );
             }
             Assigned::Known(_) => panic!("expected an unknown check type"),
         }

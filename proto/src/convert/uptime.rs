@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use vigilmon_common::csv;
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::uptime::{LATELY, Percent, Uptime};
+use vigilmon_common::uptime::{Percent, UPTIME_PERIODS, Uptime};
 
 use super::{duration, span, time, timestamp};
 use crate::v1;
@@ -42,8 +42,8 @@ pub fn uptime_to_wire(id: MonitorId, name: &str, uptime: &Uptime) -> v1::Uptime 
 
 /// The uptime for each of the standard recent periods.
 #[must_use]
-pub fn lately_to_wire(uptimes: &[Uptime; LATELY.len()]) -> Vec<v1::RecentUptime> {
-    let spans = LATELY.iter().zip(uptimes);
+pub fn recent_uptimes_to_wire(uptimes: &[Uptime; UPTIME_PERIODS.len()]) -> Vec<v1::RecentUptime> {
+    let spans = UPTIME_PERIODS.iter().zip(uptimes);
     let recent = spans.map(|((span, _), uptime)| v1::RecentUptime {
         span: (*span).to_owned(),
         uptime_percent: uptime.uptime().map(Percent::as_f64),

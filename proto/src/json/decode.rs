@@ -96,7 +96,7 @@ impl Field {
         let path = Path::Key(&Path::Root, self.json_name);
         let trimmed = text.trim();
         let parsed = match self.kind {
-            Kind::Bool => scalar::truth(trimmed).ok().map(Value::from),
+            Kind::Bool => scalar::parse_bool(trimmed).ok().map(Value::from),
             Kind::Integer { .. } | Kind::Double | Kind::Duration => {
                 trimmed.parse().ok().map(Value::Number)
             }

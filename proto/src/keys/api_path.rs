@@ -35,14 +35,14 @@ impl<M: 'static> Table<M> {
             | ValueType::Texts(field)
             | ValueType::Names(field)
             | ValueType::Regions(field) => field.path,
-            ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => field.path,
+            ValueType::RequestHeaders(field) | ValueType::ResponseHeaders(field) => field.path,
             ValueType::Basic(field) => field.path,
             ValueType::Word(_, field) => field.path,
             ValueType::Words(_, field) => field.path,
             ValueType::Duration(field) => field.path,
             ValueType::Durations(field) => field.path,
             ValueType::Count(field) => field.path,
-            ValueType::Truth(field) => field.path,
+            ValueType::Boolean(field) => field.path,
             ValueType::Labels(field) => field.path,
             ValueType::Matchers(fields) => fields.labels.path,
             ValueType::Steps(field) => field.path,

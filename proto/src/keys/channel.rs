@@ -7,8 +7,8 @@ use crate::v1;
 use crate::v1::channel::Kind as ChannelKind;
 
 use super::ValueType::{
-    Duration, Kind, Labels, Map, Name, Names, RequestHeaders, Secret, SecretBody, Text, Texts,
-    TimeZone, Truth, Word,
+    Boolean, Duration, Kind, Labels, Map, Name, Names, RequestHeaders, Secret, SecretBody, Text,
+    Texts, TimeZone, Word,
 };
 use super::text::NO_DEFAULT;
 use super::{Case, Field, Key, OneOf, Table, Words, key, name};
@@ -50,7 +50,7 @@ macro_rules! service_key {
             set: |it, value| set(it, &$service, Some((nth(&$service, $n).name, value))),
         })),+];
         static TABLE: Table<v1::Channel> = Table {
-            what: $service.what,
+            noun: $service.what,
             keys: KEYS.split_at($service.settings.len()).0,
             one_of: None,
         };
@@ -65,7 +65,7 @@ macro_rules! service_key {
 macro_rules! channel_table {
     (slack::SLACK, discord::DISCORD, $($module:ident::$service:ident,)+) => {
         Table {
-            what: "a channel",
+            noun: "a channel",
             keys: &[
                 name(),
                 service(&slack::SLACK, &SLACK, kind!(Slack)),
@@ -96,7 +96,7 @@ pub static CHANNEL: Table<v1::Channel> = with_services!(channel_table);
 
 #[rustfmt::skip] // one or two lines per key
 static SLACK: Table<v1::Channel> = Table {
-    what: slack::SLACK.what,
+    noun: slack::SLACK.what,
     keys: &[
         setting(&slack::SLACK.settings[0], kind!(Slack, "slack", url)),
     ],
@@ -105,7 +105,7 @@ static SLACK: Table<v1::Channel> = Table {
 
 #[rustfmt::skip] // one or two lines per key
 static DISCORD: Table<v1::Channel> = Table {
-    what: discord::DISCORD.what,
+    noun: discord::DISCORD.what,
     keys: &[
         setting(&discord::DISCORD.settings[0], kind!(Discord, "discord", url)),
     ],
@@ -114,7 +114,7 @@ static DISCORD: Table<v1::Channel> = Table {
 
 #[rustfmt::skip] // one or two lines per key
 static WEBHOOK: Table<v1::Channel> = Table {
-    what: "a webhook channel",
+    noun: "a webhook channel",
     keys: &[
         key("url", Secret(kind!(Webhook, "webhook", url)), "HTTP or HTTPS URL of the endpoint").required()
             .flag_with_help("--webhook <URL>", "URL that receives signed webhooks; accepts @FILE or env:NAME"),
@@ -131,7 +131,7 @@ static WEBHOOK: Table<v1::Channel> = Table {
 
 #[rustfmt::skip] // one or two lines per key
 static EMAIL: Table<v1::Channel> = Table {
-    what: "an email channel",
+    noun: "an email channel",
     keys: &[
         key("to", Names(kind!(Email, "email", to)), "Recipient email addresses").required()
             .flag("--email <ADDR[,ADDR]>"),
@@ -141,7 +141,7 @@ static EMAIL: Table<v1::Channel> = Table {
 
 #[rustfmt::skip] // one or two lines per key
 static ROTATION: Table<v1::Channel> = Table {
-    what: "a rotation",
+    noun: "a rotation",
     keys: &[
         key("members", Names(kind!(Rotation, "rotation", members)), "Channels in shift order; A+B is one member with two channels")
             .required()
@@ -156,7 +156,7 @@ static ROTATION: Table<v1::Channel> = Table {
             .flag("--hours <HOURS>"),
         key("otherwise", Text(kind!(Rotation, "rotation", otherwise)), "Channel or rotation that is on call outside those hours")
             .flag("--otherwise <CHANNEL>"),
-        key("notify_shifts", Truth(kind!(Rotation, "rotation", notify_shifts)), "Notify channels when their shift starts")
+        key("notify_shifts", Boolean(kind!(Rotation, "rotation", notify_shifts)), "Notify channels when their shift starts")
             .flag("--notify-shifts <BOOL>"),
     ],
     one_of: None,
@@ -164,7 +164,7 @@ static ROTATION: Table<v1::Channel> = Table {
 
 #[rustfmt::skip] // one or two lines per key
 pub static REPORT: Table<v1::Channel> = Table {
-    what: "a report",
+    noun: "a report",
     keys: &[
         key("every", Word(&FREQUENCIES, report!(every)), "Report period: daily, weekly, monthly or off").required()
             .default(|_| "off")
@@ -176,7 +176,7 @@ pub static REPORT: Table<v1::Channel> = Table {
             .flag("--report-label <K=V>").heading("Uptime report"),
         key("target", Text(report!(target)), "Uptime target, such as 99.9")
             .flag("--report-target <PERCENT>").allow_hyphen().heading("Uptime report"),
-        key("only", Truth(report!(only)), "Send no alerts, except as a fallback or if a route or monitor lists the channel; required with labels")
+        key("only", Boolean(report!(only)), "Send no alerts, except as a fallback or if a route or monitor lists the channel; required with labels")
             .default(|it| if it.report.as_ref().is_some_and(|it| !it.labels.is_empty()) { NO_DEFAULT } else { "" })
             .flag("--report-only <BOOL>").heading("Uptime report"),
     ],
@@ -196,19 +196,19 @@ static FREQUENCIES: Words = Words {
 };
 
 static INBOX: Table<v1::Channel> = Table {
-    what: "an inbox",
+    noun: "an inbox",
     keys: &[],
     one_of: None,
 };
 
 #[rustfmt::skip] // one or two lines per key
 pub static REGION: Table<v1::Region> = Table {
-    what: "a region",
+    noun: "a region",
     keys: &[
         key("name", Name, "Region ID, such as us-east").required(),
         key("display_name", Text(field!(v1::Region, display_name)), "Name shown in notifications and on pages")
             .default_text("derived from the ID, such as US-East"),
-        key("private", Truth(field!(v1::Region, private)), "Hide a new region of `default` from other projects; an existing region cannot be changed"),
+        key("private", Boolean(field!(v1::Region, private)), "Hide a new region of `default` from other projects; an existing region cannot be changed"),
     ],
     one_of: None,
 };

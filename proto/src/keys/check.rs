@@ -5,7 +5,7 @@
 
 use vigilmon_common::monitor::MailProtocol::{Imap, Pop3, Smtp};
 use vigilmon_common::monitor::SqlProtocol::{Mysql, Postgres};
-use vigilmon_common::monitor::{Kind, KindDraft, Options, OptionsDraft, OwnCertificatesDraft};
+use vigilmon_common::monitor::{CustomCertificatesDraft, Kind, KindDraft, Options, OptionsDraft};
 use vigilmon_common::problem::Problems;
 
 use super::{Case, Field, Key, MONITOR, Table, ValueType, key};
@@ -225,11 +225,11 @@ fn with_options(kind: WireKind, options: &Options) -> v1::CheckKind {
         insecure: options.insecure,
         connect_to: to.unwrap_or_default(),
         resolver: options.resolver.as_ref().map(ToString::to_string),
-        cert_warn: spans_to_wire(options.cert_warn.given()),
+        cert_warn: spans_to_wire(options.cert_warn.configured()),
         cert_min_validity: options.cert_min_validity.map(|it| duration(it.duration())),
-        tls_ca: options.own.authorities.clone().unwrap_or_default(),
-        client_cert: client_cert(&options.own),
-        client_key: client_key(&options.own),
+        tls_ca: options.certificates.authorities.clone().unwrap_or_default(),
+        client_cert: client_cert(&options.certificates),
+        client_key: client_key(&options.certificates),
     }
 }
 
@@ -247,7 +247,7 @@ fn options_from_wire(wire: &v1::CheckKind, problems: &mut Problems) -> OptionsDr
             wire.cert_min_validity.as_ref(),
             problems,
         ),
-        own: OwnCertificatesDraft {
+        certificates: CustomCertificatesDraft {
             authorities: text(&wire.tls_ca),
             certificate: text(&wire.client_cert),
             key: text(&wire.client_key).map(Into::into),

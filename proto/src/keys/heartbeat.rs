@@ -4,7 +4,7 @@ use crate::v1;
 use crate::v1::heartbeat_spec::Schedule;
 use vigilmon_common::heartbeat::TIME_ZONE_DEFAULT;
 
-use super::ValueType::{Duration, Labels, Names, Secret, Text, TimeZone, Truth, Word};
+use super::ValueType::{Boolean, Duration, Labels, Names, Secret, Text, TimeZone, Word};
 use super::{Field, OneOf, SEVERITIES, Table, key, name};
 
 macro_rules! spec {
@@ -21,7 +21,7 @@ macro_rules! cron {
 
 #[rustfmt::skip] // one or two lines per key
 pub static HEARTBEAT: Table<v1::HeartbeatSpec> = Table {
-    what: "a heartbeat",
+    noun: "a heartbeat",
     keys: with_alerting_keys![
         name(),
         key("every", Duration(EVERY), "Maximum time between pings, 1s to 400d").also("interval")
@@ -41,12 +41,12 @@ pub static HEARTBEAT: Table<v1::HeartbeatSpec> = Table {
             "Maximum duration of a run, from its start ping to its final ping; 0s means no limit")
             .default(|_| "0s")
             .flag("--max-run <DURATION>"),
-        key("alarm_before_first_ping", Truth(spec!(alarm_before_first_ping)),
+        key("alarm_before_first_ping", Boolean(spec!(alarm_before_first_ping)),
             "Open an incident for a missed ping even if the job has never pinged")
             .flag("--alarm-before-first-ping <BOOL>"),
-        key("post_only", Truth(spec!(post_only)), "Accept only POST requests as pings, not GET, HEAD or PUT")
+        key("post_only", Boolean(spec!(post_only)), "Accept only POST requests as pings, not GET, HEAD or PUT")
             .flag("--post-only <BOOL>");
-        key("paused", Truth(spec!(paused)), "Whether alerts are paused; without this key, the current state is kept")
+        key("paused", Boolean(spec!(paused)), "Whether alerts are paused; without this key, the current state is kept")
             .not_in_forms(),
         key("token", Secret(spec!(token)),
             "Token in the ping URL, 8 to 128 characters; without this key, the current or a random token is used")

@@ -2,7 +2,7 @@
 
 use vigilmon_common::monitor::CHECK_TYPES;
 
-use super::ValueType::{Count, Duration, Labels, Names, Regions, Text, Truth, Word};
+use super::ValueType::{Boolean, Count, Duration, Labels, Names, Regions, Text, Word};
 use super::{OneOf, SEVERITIES, Table, check, key, name};
 use crate::v1;
 
@@ -14,7 +14,7 @@ macro_rules! spec {
 
 #[rustfmt::skip] // one or two lines per key
 pub static MONITOR: Table<v1::MonitorSpec> = Table {
-    what: "a monitor",
+    noun: "a monitor",
     keys: with_alerting_keys![
         name(),
         check::http::TYPE,
@@ -39,7 +39,7 @@ pub static MONITOR: Table<v1::MonitorSpec> = Table {
         key("every", Duration(spec!(interval)), "Interval between checks in each region, at least 1s").also("interval")
             .default_text("30s")
             .flag("--every <DURATION>"),
-        key("invert", Truth(spec!(invert)), "Invert the result, so that the monitor is down while the check succeeds")
+        key("invert", Boolean(spec!(invert)), "Invert the result, so that the monitor is down while the check succeeds")
             .flag("--invert <BOOL>"),
         key("timeout", Duration(spec!(timeout)), "Timeout for the entire check, from 100ms up to the interval")
             .default_text("10s, or the interval if shorter")
@@ -65,7 +65,7 @@ pub static MONITOR: Table<v1::MonitorSpec> = Table {
             "How long a region must fail without a quorum before a regional incident opens; 0s disables this")
             .default(|_| "5m")
             .flag("--regional-after <DURATION>");
-        key("paused", Truth(spec!(paused)), "Whether checks are paused; without this key, the current state is kept")
+        key("paused", Boolean(spec!(paused)), "Whether checks are paused; without this key, the current state is kept")
             .not_in_forms(),
     ],
     one_of: Some(OneOf::kind(CHECK_TYPES)),

@@ -7,7 +7,7 @@ use super::{Table, key, name};
 
 #[rustfmt::skip] // one or two lines per key
 pub static OBJECTIVE: Table<v1::Objective> = Table {
-    what: "an objective",
+    noun: "an objective",
     keys: &[
         name(),
         key("labels", Labels(field!(v1::Objective, labels)), "Labels that select the monitors and heartbeats; a member has all of them")

@@ -13,7 +13,7 @@ macro_rules! route {
 
 #[rustfmt::skip] // one or two lines per key
 pub static ROUTE: Table<v1::Route> = Table {
-    what: "a route",
+    noun: "a route",
     keys: &[
         name(),
         key("match", Map(&MATCH), "Conditions that must all match"),
@@ -35,7 +35,7 @@ pub static ROUTE: Table<v1::Route> = Table {
 /// The match conditions of a route.
 #[rustfmt::skip] // one or two lines per key
 pub static MATCH: Table<v1::Route> = Table {
-    what: "a route matcher",
+    noun: "a route matcher",
     keys: &[
         key("severity", AnyOf(&SEVERITIES, route!(severities)), "Severities to match: critical, warning, info")
             .default_text("all")
@@ -61,7 +61,7 @@ pub static MATCH: Table<v1::Route> = Table {
 /// An escalation step of a route.
 #[rustfmt::skip] // one or two lines per key
 pub static STEP: Table<v1::RouteStep> = Table {
-    what: "an escalation step",
+    noun: "an escalation step",
     keys: &[
         key("after", Duration(field!(v1::RouteStep, after)),
             "Delay after the incident opened or became global: 1s to 7d, and longer than in the previous step")

@@ -15,7 +15,7 @@ macro_rules! silence {
 macro_rules! table {
     ($what:literal, $name:expr, $announce:literal) => {
         Table {
-            what: $what,
+            noun: $what,
             keys: &[
                 $name,
                 key("monitor", Names(silence!(monitors)), "Monitors and heartbeats to match, by name").also("monitors")

@@ -2,7 +2,7 @@
 
 use crate::v1;
 
-use super::ValueType::{Duration, Image, Name, Names, Secret, Text, Truth, Word};
+use super::ValueType::{Boolean, Duration, Image, Name, Names, Secret, Text, Word};
 use super::{Table, Words, key};
 
 macro_rules! page {
@@ -13,7 +13,7 @@ macro_rules! page {
 
 #[rustfmt::skip] // one or two lines per key
 pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
-    what: "a status page",
+    noun: "a status page",
     keys: &[
         key("name", Name, "Last segment of the page's URL: 1 to 60 lowercase letters, digits and hyphens").required(),
         key("title", Text(page!(title)), "Page title").required()
@@ -33,7 +33,7 @@ pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
             .flag("--website <URL>"),
         key("footer", Text(page!(footer)), "Text below the page, at most 1,000 characters; supports basic Markdown")
             .flag("--footer <TEXT>"),
-        key("response_times", Truth(page!(response_times)), "Show each monitor's response time and a chart of up to 24 hours")
+        key("response_times", Boolean(page!(response_times)), "Show each monitor's response time and a chart of up to 24 hours")
             .default_text("off")
             .flag("--response-times <on|off>"),
         key("language", Word(&LANGUAGES, page!(language)), "Language of the built-in text: en, de, fr, es or zh")
@@ -45,7 +45,7 @@ pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
             "Password that visitors must enter; if omitted, the stored one is kept, and '' removes it")
             .flag_with_help("--password <PASSWORD>", "Password that visitors must enter; accepts @FILE or env:NAME")
             .allow_hyphen(),
-        key("subscriptions", Truth(page!(subscriptions)),
+        key("subscriptions", Boolean(page!(subscriptions)),
             "Send email updates to subscribers, and let visitors subscribe; requires SMTP")
             .default_text("off")
             .flag("--subscriptions <on|off>"),

@@ -172,7 +172,7 @@ impl<M: 'static> Key<M> {
                 (field.get)(message).map(|all| all.iter().filter_map(span).collect())
             }
             ValueType::Count(field) => (field.get)(message).map(|count| vec![count.to_string()]),
-            ValueType::Truth(field) => (field.get)(message)
+            ValueType::Boolean(field) => (field.get)(message)
                 .filter(|boolean| !self.omits(**boolean, message))
                 .map(|boolean| vec![boolean.to_string()]),
             ValueType::Texts(field)
@@ -189,7 +189,7 @@ impl<M: 'static> Key<M> {
                 labels.sort();
                 labels
             }),
-            ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
+            ValueType::RequestHeaders(field) | ValueType::ResponseHeaders(field) => {
                 let line = |one: &v1::Header| format!("{}: {}", one.name, one.value);
                 (field.get)(message).map(|headers| headers.iter().map(line).collect())
             }
@@ -262,8 +262,8 @@ impl<M: 'static> Key<M> {
                 });
                 parser.set(field, count);
             }
-            ValueType::Truth(field) => {
-                let boolean = scalar::truth(first);
+            ValueType::Boolean(field) => {
+                let boolean = scalar::parse_bool(first);
                 parser.set(
                     field,
                     boolean.map_err(|error| Unreadable::new(error.to_string(), "")),
@@ -279,7 +279,7 @@ impl<M: 'static> Key<M> {
                 let lists = parser.parse_each(texts, |text| Ok(Matcher::parse_list(text)?));
                 fields.set(parser.message, lists.concat());
             }
-            ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
+            ValueType::RequestHeaders(field) | ValueType::ResponseHeaders(field) => {
                 parser.each(field, texts, header);
             }
             ValueType::Steps(field) => parser.each(field, texts, step),
@@ -382,7 +382,7 @@ mod tests {
             ValueType::Duration(_) => vec!["1h30m"],
             ValueType::Durations(_) => vec!["500ms", "2s"],
             ValueType::Count(_) => vec!["3"],
-            ValueType::Truth(_) => vec!["true"],
+            ValueType::Boolean(_) => vec!["true"],
             ValueType::Texts(_)
             | ValueType::Names(_)
             | ValueType::Regions(_)
@@ -390,7 +390,7 @@ mod tests {
             ValueType::Labels(_) | ValueType::Pairs(_) | ValueType::Secrets(_) => {
                 vec!["a=b = c", "team=data"]
             }
-            ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
+            ValueType::RequestHeaders(_) | ValueType::ResponseHeaders(_) => {
                 vec!["Accept: */*", "X-A: b: c"]
             }
             ValueType::Matchers(_) => vec!["a=\"b, c=d\"", "env!~dev|test", "team=data"],

@@ -180,7 +180,7 @@ fn create(size: &Size, options: &Options) -> Up {
 }
 
 fn apply(up: &Up, configuration: &Value) {
-    let file = up.folder().join("aged.yaml");
+    let file = up.directory().join("aged.yaml");
     fs::write(file, configuration.to_string()).expect("the directory is writable");
     up.cli().ok(&["apply", "-f", "aged.yaml"]);
 }

@@ -33,7 +33,7 @@ pub(crate) fn token(up: &Up) -> String {
 }
 
 /// Builds a request with a bearer token.
-pub(crate) fn authorised<T>(message: T, token: &str) -> tonic::Request<T> {
+pub(crate) fn authorized<T>(message: T, token: &str) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
     let value: MetadataValue<_> = format!("Bearer {token}").parse().expect("tokens are ASCII");
     request.metadata_mut().insert("authorization", value);
@@ -79,7 +79,7 @@ pub(crate) async fn add_monitors_to_projects(
             monitor: Some(monitor),
             ..Default::default()
         };
-        let request = authorised(request, token);
+        let request = authorized(request, token);
         let mut monitors = MonitorServiceClient::new(channel.clone());
         async move { monitors.create_monitor(request).await.map(drop) }
     });

@@ -24,7 +24,7 @@ pub(crate) struct Burst {
     /// The number of pings that received status 200.
     pub(crate) successes: usize,
     /// From the first connection to the last response.
-    pub(crate) took: Duration,
+    pub(crate) duration: Duration,
     /// The latency of each successful ping, in ascending order.
     pub(crate) latencies: Vec<Duration>,
 }
@@ -70,12 +70,12 @@ async fn send(server: SocketAddr, paths: &[String]) -> Burst {
         });
     }
     let latencies = jobs.join_all().await;
-    let took = start.elapsed();
+    let duration = start.elapsed();
     let mut latencies: Vec<Duration> = latencies.into_iter().flatten().collect();
     latencies.sort();
     Burst {
         successes: latencies.len(),
-        took,
+        duration,
         latencies,
     }
 }

@@ -77,8 +77,8 @@ impl Workload<'_> {
             cost.per_cpu(),
             1e6 / cost.per_cpu(),
             cost.checks as f64 / cost.span,
-            percentile(&cost.took, 50),
-            percentile(&cost.took, 99),
+            percentile(&cost.duration, 50),
+            percentile(&cost.duration, 99),
             negotiated.unwrap_or_default(),
         );
     }
@@ -92,7 +92,7 @@ struct CheckCost {
     /// CPU time in seconds.
     cpu: f64,
     /// The durations of all checks, or of a sample.
-    took: Vec<Duration>,
+    duration: Vec<Duration>,
 }
 
 impl CheckCost {
@@ -104,7 +104,7 @@ impl CheckCost {
         self.checks += other.checks;
         self.span += other.span;
         self.cpu += other.cpu;
-        self.took.extend(other.took);
+        self.duration.extend(other.duration);
     }
 }
 

@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 use prost::Message;
 use vigilmon_common::decide::{AgentStatus, Durable, Input, MonitorState};
 use vigilmon_common::id::{AgentId, Epoch, MonitorId};
-use vigilmon_common::monitor::{CompactMonitor, HttpDraft, Known, Monitor, MonitorDraft};
+use vigilmon_common::monitor::{
+    CompactMonitor, HttpDraft, Monitor, MonitorDraft, ValidationContext,
+};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
 use vigilmon_common::time::Time;
@@ -51,7 +53,7 @@ fn measure(name: &str, outcome: &Outcome) {
     let (mut now, mut effects) = (Time::from_secs(1_800_000_000), Vec::new());
     let monitor = Monitor::new(
         MonitorId::from_bytes([1; 16]),
-        draft.check(&Known::default()).unwrap(),
+        draft.check(&ValidationContext::default()).unwrap(),
         now,
     );
     let agents = [1, 2, 3].map(|n| AgentId::from_bytes([n; 16]));
@@ -84,9 +86,9 @@ fn measure(name: &str, outcome: &Outcome) {
             monitor: monitor.id,
             agent,
             run: Run::Slot(now),
-            meaning: monitor.spec.meaning(),
+            check_hash: monitor.spec.check_hash(),
             started: now - CHECK_DURATION,
-            took: CHECK_DURATION,
+            duration: CHECK_DURATION,
             lateness: Duration::ZERO,
             outcome: outcome.clone(),
             phases: Phases {

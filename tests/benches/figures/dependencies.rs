@@ -56,7 +56,7 @@ fn measure(dependents: usize) -> Outage {
     let cli = up.cli();
     alerts::add_webhook(&cli, &receiver);
     let text = monitors(&parent.url(), &others.url(), dependents);
-    fs::write(up.folder().join("all.yaml"), text).expect("the file can be written");
+    fs::write(up.directory().join("all.yaml"), text).expect("the file can be written");
     cli.ok(&["apply", "-f", "all.yaml"]);
     let all = dependents as u64 + 1;
     metrics::wait_until_up(&up, all);

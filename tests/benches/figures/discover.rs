@@ -67,7 +67,7 @@ fn measure(objects: usize) -> Pass {
     let created = ok(&cli, &format!("{line} --once"));
     assert!(created.contains(&format!("applied: {objects} new")));
 
-    let log = up.folder().join("discover.log");
+    let log = up.directory().join("discover.log");
     let process = cli.start(&words(&format!("{line} --every 2s")), &log);
     let ids = [process.id(), up.process().id()];
     let cpu_at_listing = |count: usize| {

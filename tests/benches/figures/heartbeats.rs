@@ -131,7 +131,7 @@ fn full_minutes(up: &mut Up, options: &Options, paths: &[String]) {
     let before = cpu(up.process().id());
     let second = wait_for(burst::at_the_full_minute(server, paths));
     let cpu_seconds = cpu(up.process().id()) - before;
-    let minute = full_minute(SystemTime::now() - second.took);
+    let minute = full_minute(SystemTime::now() - second.duration);
     // Simulate a crash. Every acknowledged ping must survive it.
     up.process().kill();
     let start = Instant::now();
@@ -163,7 +163,7 @@ fn line(label: &str, burst: &Burst) {
     println!(
         "    {label:<28} {} answered in {:.1?}, p50 {:.1?}, p99 {:.1?}",
         burst.successes,
-        burst.took,
+        burst.duration,
         at(50),
         at(99)
     );
@@ -225,7 +225,7 @@ pub(crate) async fn add(
             heartbeat: Some(heartbeat),
             ..Default::default()
         };
-        let request = api::authorised(request, token);
+        let request = api::authorized(request, token);
         let mut heartbeats = HeartbeatServiceClient::new(channel.clone());
         async move {
             let created = heartbeats.create_heartbeat(request).await?.into_inner();
@@ -254,7 +254,7 @@ async fn count_pinged_since(up: &Up, since: SystemTime) -> usize {
             ..Default::default()
         };
         let page = heartbeats
-            .list_heartbeats(api::authorised(request, &token))
+            .list_heartbeats(api::authorized(request, &token))
             .await;
         let page = page.expect("heartbeats can be listed").into_inner();
         let states = page.heartbeats.into_iter().filter_map(|h| h.state);

@@ -50,7 +50,7 @@ pub(crate) fn monitor(n: usize, url: &str, every: &str) -> String {
 /// Writes monitors to `monitors.yaml` in the directory in which the CLI runs.
 pub(crate) fn write_monitors(up: &Up, monitors: impl Iterator<Item = String>) {
     let text = format!("monitors:\n{}", monitors.collect::<String>());
-    fs::write(up.folder().join("monitors.yaml"), text).expect("the directory is writable");
+    fs::write(up.directory().join("monitors.yaml"), text).expect("the directory is writable");
 }
 
 /// The command that applies the file of [`write_monitors`].

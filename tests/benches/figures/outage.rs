@@ -187,7 +187,7 @@ fn run(situation: Situation, regions: usize) -> String {
     assert_eq!(alerts("healthy").count(), 0, "false alerts");
     let latest =
         |prefix, since: Instant| match alerts(prefix).max().map(|at| (at - since).as_secs_f64()) {
-            Some(took) => format!("{took:.0} s {:.2}x", took / promise),
+            Some(duration) => format!("{duration:.0} s {:.2}x", duration / promise),
             None => "-".to_owned(),
         };
     let overload = messages

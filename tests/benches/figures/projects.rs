@@ -72,7 +72,7 @@ fn start(site: &Site, projects: u64, monitors: u64) -> Installation {
                 trusted: true,
                 ..Default::default()
             };
-            let request = api::authorised(request, &token);
+            let request = api::authorized(request, &token);
             let mut client = ProjectServiceClient::new(channel.clone());
             async move { client.create_project(request).await.map(drop) }
         });

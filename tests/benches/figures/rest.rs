@@ -10,7 +10,7 @@ use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_tests::background::wait_for;
 use vigilmon_tests::up::{Options, REGIONS, Up};
 
-use crate::api::{self, authorised};
+use crate::api::{self, authorized};
 use crate::usage::cpu;
 
 /// Monitors during the CPU comparison. With few, background work does not hide the difference.
@@ -153,7 +153,7 @@ impl Client {
                     ..Default::default()
                 };
                 monitors
-                    .get_monitor(authorised(request, &self.token))
+                    .get_monitor(authorized(request, &self.token))
                     .await
                     .map(drop)
             }
@@ -163,7 +163,7 @@ impl Client {
                     ..Default::default()
                 };
                 monitors
-                    .list_monitors(authorised(request, &self.token))
+                    .list_monitors(authorized(request, &self.token))
                     .await
                     .map(drop)
             }
@@ -184,7 +184,7 @@ impl Client {
                     ..Default::default()
                 };
                 monitors
-                    .update_monitor(authorised(request, &self.token))
+                    .update_monitor(authorized(request, &self.token))
                     .await
                     .map(drop)
             }

@@ -19,7 +19,7 @@ use vigilmon_tests::background::wait_for;
 use vigilmon_tests::programs::Build;
 use vigilmon_tests::up::{Options, Up};
 
-use crate::api::{self, authorised};
+use crate::api::{self, authorized};
 use crate::baseline;
 use crate::usage::cpu;
 
@@ -117,7 +117,7 @@ impl Agent {
         };
         outbound.send(first).await.expect("the stream is open");
         let opened = client
-            .session(authorised(ReceiverStream::new(queue), token))
+            .session(authorized(ReceiverStream::new(queue), token))
             .await;
         let inbound = opened.expect("the session is accepted").into_inner();
         let mut agent = Self {

@@ -72,7 +72,7 @@ fn start(has_rotations: bool, targets: &[Target], receiver: &Receiver) -> Up {
     let monitors: Vec<Value> = monitors(has_rotations).map(monitor).collect();
     let text = json!({ "channels": channels, "routes": routes, "monitors": monitors });
     let up = Up::start(&Options::new());
-    fs::write(up.folder().join("all.yaml"), text.to_string()).expect("the file can be written");
+    fs::write(up.directory().join("all.yaml"), text.to_string()).expect("the file can be written");
     up.cli().ok(&["apply", "-f", "all.yaml"]);
     up
 }

@@ -117,9 +117,9 @@ impl Run {
             None => site.monitor(n, EVERY),
         };
         installation::write_monitors(&installation.coordinator, (0..monitors).map(monitor));
-        let took = timing::once(|| command(&installation.coordinator, APPLY));
+        let duration = timing::once(|| command(&installation.coordinator, APPLY));
         let mut column = Column::default();
-        column.add("apply", "", || Value::Time(took));
+        column.add("apply", "", || Value::Time(duration));
         Self {
             installation,
             failing,

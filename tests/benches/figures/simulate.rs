@@ -59,7 +59,7 @@ pub(crate) fn print() {
     wait_for(async {
         let mut client = ResultServiceClient::new(api::connect(&up).await);
         for _ in 0..RUNS {
-            let request = api::authorised(request.clone(), &api::token(&up));
+            let request = api::authorized(request.clone(), &api::token(&up));
             let start = Instant::now();
             let response = client.simulate_policy(request).await;
             times.push(start.elapsed());
@@ -110,12 +110,14 @@ async fn store_results(data: &Path) -> (Time, Duration) {
             .append(&block)
             .await
             .expect("the write to the store succeeds");
-        let sealed = history.seal(history.last(), Time::FAR_FUTURE).await;
+        let sealed = history
+            .compact_results(history.last(), Time::FAR_FUTURE)
+            .await;
         sealed.expect("the write to the store succeeds");
     }
     // Otherwise the coordinator would summarize the week during the measurement.
     while history
-        .summarise(until)
+        .summarize(until)
         .await
         .expect("the write to the store succeeds")
     {}
@@ -147,7 +149,7 @@ async fn store_results(data: &Path) -> (Time, Duration) {
 /// The results of the `n`th check in all regions. Every day has a 10-minute outage, a 20-second outage
 /// and 30 minutes in which one region fails.
 fn results(monitor: &Monitor, since: Time, n: u32) -> Vec<RegionResult> {
-    let check_hash = monitor.spec.meaning();
+    let check_hash = monitor.spec.check_hash();
     let in_region = |(agent, region): (u8, &str)| {
         let is_down = match n % (24 * 360) {
             1000..1060 | 3000..3002 => true,
@@ -159,7 +161,7 @@ fn results(monitor: &Monitor, since: Time, n: u32) -> Vec<RegionResult> {
             region: Region::parse(region).expect("the region name is valid"),
             result: CheckResult {
                 monitor: monitor.id,
-                meaning: check_hash,
+                check_hash,
                 outcome: match is_down {
                     true => Outcome::Down(Reason::new(ReasonCode::TcpRefused, "refused")),
                     false => Outcome::Up,

@@ -80,7 +80,12 @@ pub(crate) fn print() {
 /// The counters cover the whole device, including the file system's journal and other processes.
 fn print_disk_writes(up: &Up, monitors: usize, span: Duration) {
     Command::new("sync").status().expect("`sync` is installed");
-    let read = || Some((device_writes(up.folder())?, metrics::successful_checks(up)));
+    let read = || {
+        Some((
+            device_writes(up.directory())?,
+            metrics::successful_checks(up),
+        ))
+    };
     let Some((before, checks_before)) = read() else {
         println!("  disk writes: the target directory is not on a block device");
         return;

@@ -87,7 +87,7 @@ fn start(build: Build) -> Up {
 /// Creates a status page with these monitors and heartbeats.
 pub(crate) fn publish(up: &Up, monitors: &[String]) {
     let page = serde_json::json!({ "name": "acme", "title": "Acme", "monitors": monitors });
-    let file = up.folder().join("page.yaml");
+    let file = up.directory().join("page.yaml");
     let text = serde_json::json!({ "status_pages": [page] }).to_string();
     std::fs::write(&file, text).expect("the directory is writable");
     let file = file.to_str().expect("the path is UTF-8");

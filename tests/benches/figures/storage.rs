@@ -222,9 +222,9 @@ async fn write(history: &Arc<HistoryStore>, workload: Workload, mut now: Time, e
 }
 
 async fn compact(history: &Arc<HistoryStore>, now: Time) {
-    let sealed = history.seal(history.last(), now).await;
+    let sealed = history.compact_results(history.last(), now).await;
     sealed.expect("the compaction succeeds");
-    while history.summarise(now).await.expect("the step succeeds") {}
+    while history.summarize(now).await.expect("the step succeeds") {}
     if now.since(START).as_secs() % (HOUR * 24).as_secs() < COMPACTION_INTERVAL.as_secs() {
         history.flush_buffers().await.expect("the flush starts");
     }
@@ -320,9 +320,9 @@ pub(crate) fn result(monitor: u64, agent: u8, slot: Time) -> CheckResult {
         monitor: monitor_id(monitor),
         agent: AgentId::from_bytes(*monitor_id(u64::from(agent) << 40).as_bytes()),
         run: Run::Slot(slot),
-        meaning: CheckHash(mix(monitor << 20)),
+        check_hash: CheckHash(mix(monitor << 20)),
         started: slot + lateness,
-        took: dns + connect + tls + first_byte + transfer,
+        duration: dns + connect + tls + first_byte + transfer,
         lateness,
         outcome: Outcome::Up,
         phases: Phases {

@@ -84,9 +84,9 @@ fn webhooks(outages: usize, one_hangs: bool) -> (f64, Vec<Bytes>) {
         ]);
     }
     let start = fail_all(&up, outages);
-    let took = wait_for_last(&sink, outages * (CHANNELS - 1)) - start;
+    let duration = wait_for_last(&sink, outages * (CHANNELS - 1)) - start;
     let bodies = sink.lock().drain(..).map(|(_, body)| body).collect();
-    (took.as_secs_f64(), bodies)
+    (duration.as_secs_f64(), bodies)
 }
 
 fn bare_client(bodies: Vec<Bytes>) -> f64 {

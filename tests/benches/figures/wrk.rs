@@ -15,7 +15,7 @@ const THREADS: &str = "2";
 pub(crate) struct Load {
     /// The number of completed requests.
     pub(crate) requests: f64,
-    pub(crate) took: Duration,
+    pub(crate) duration: Duration,
     /// Requests that were rejected, interrupted or timed out.
     pub(crate) lost: u64,
     /// Median latency.
@@ -29,7 +29,7 @@ pub(crate) struct Load {
 impl Load {
     /// Requests `paths` round-robin from a coordinator for `span`.
     pub(crate) fn run(up: &mut Up, paths: &[String], connections: u32, span: Duration) -> Self {
-        let file = up.folder().join("paths");
+        let file = up.directory().join("paths");
         fs::write(&file, paths.join("\n")).expect("the file can be written");
         let script = programs::tests().join("benches/figures/ping.lua");
         let mut wrk = Command::new("wrk");
@@ -52,12 +52,12 @@ impl Load {
             .split(' ')
             .map(|figure| figure.parse().expect("the value is a number"))
             .collect();
-        let [requests, took, lost, p50, p99] = figures[..] else {
+        let [requests, duration, lost, p50, p99] = figures[..] else {
             panic!("unexpected wrk output: {text}");
         };
         Self {
             requests: requests as f64,
-            took: Duration::from_micros(took),
+            duration: Duration::from_micros(duration),
             lost,
             p50: Duration::from_micros(p50),
             p99: Duration::from_micros(p99),
@@ -67,7 +67,7 @@ impl Load {
 
     /// Responses per second.
     pub(crate) fn rate(&self) -> f64 {
-        self.requests / self.took.as_secs_f64()
+        self.requests / self.duration.as_secs_f64()
     }
 
     /// Responses per CPU-second of the coordinator.

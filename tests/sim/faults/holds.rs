@@ -143,7 +143,7 @@ impl Planner<'_> {
                 let changes_check = self.rng.percent(50);
                 let edit = Kind::Edit {
                     monitor,
-                    new_meaning: changes_check,
+                    new_check_hash: changes_check,
                 };
                 (once, edit)
             }
@@ -154,8 +154,8 @@ impl Planner<'_> {
             }
             // Long enough for monitors to become unknown.
             6 => {
-                let spared = self.rng.below(world.regions.len() + 1);
-                for agent in (0..world.agents.len()).filter(|&it| world.agents[it] != spared) {
+                let extra_grace = self.rng.below(world.regions.len() + 1);
+                for agent in (0..world.agents.len()).filter(|&it| world.agents[it] != extra_grace) {
                     self.inject(at, at + secs(60) + lasts, Kind::AgentKilled { agent });
                 }
                 return;

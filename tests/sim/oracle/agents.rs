@@ -54,7 +54,7 @@ impl Record {
     /// four requests, and one per interval or minute. The checks of ancestors and dependents are exempt, and so are
     /// those after a maintenance window.
     pub(crate) fn check_requested(&mut self, sim: &Sim, agent: usize, request: &CheckNow) {
-        let Target::Monitor { monitor, .. } = request.what else {
+        let Target::Monitor { monitor, .. } = request.target else {
             return;
         };
         let (now, monitor) = (sim.now(), sim.world.monitor(monitor));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vigilmon_common::heartbeat::FIRES_AFTER;
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{Incident, Subject, Transition, TransitionKind};
-use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 use vigilmon_common::time::Time;
 
 use super::ancestors::{GRACE, PROPAGATION};
@@ -109,7 +109,7 @@ impl Record {
 
     /// Checks a notification that has just become ready to be sent.
     pub(super) fn queued(&mut self, sim: &Sim, entry: &OutboxEntry) {
-        let RowSubject::Incident(id) = entry.subject else {
+        let OutboxEntrySubject::Incident(id) = entry.subject else {
             return;
         };
         let Some(alert) = self.alerts.get(&id) else {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{Incident, Scope};
-use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::rotation::Override;
 
@@ -145,7 +145,7 @@ impl Record {
             "the outbox contains no rotation",
             &entry.key,
         );
-        let RowSubject::Incident(id) = entry.subject else {
+        let OutboxEntrySubject::Incident(id) = entry.subject else {
             return;
         };
         // A member is not notified of their own failure, even while on duty.

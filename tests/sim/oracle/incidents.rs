@@ -7,7 +7,7 @@ use vigilmon_common::incident::TransitionKind::{
     Acknowledged, Flapping, Narrowed, Opened, Resolved, Widened,
 };
 use vigilmon_common::incident::{Incident, Resolution, Scope, Subject, Transition, VoteState};
-use vigilmon_common::notify::row::RowSubject;
+use vigilmon_common::notify::outbox::OutboxEntrySubject;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::uptime::outages;
 use vigilmon_store::Change;
@@ -43,8 +43,8 @@ impl Record {
             self.messages.transition(sim, incident, transition);
             self.check_page_recipients(sim, incident, transition, commit);
             let has_entry = commit.iter().any(|change| {
-                matches!(change, Change::PutRow(entry)
-                    if entry.subject == RowSubject::Incident(incident.id)
+                matches!(change, Change::PutOutboxEntry(entry)
+                    if entry.subject == OutboxEntrySubject::Incident(incident.id)
                         && entry.seq == transition.seq
                         && matches!(sim.world.role(receiver(entry.channel)), HOOK | OPS))
             });
@@ -111,9 +111,12 @@ impl Record {
             Subject::System(facts) => {
                 sim.trace(format_args!("{}: {}", incident.status, facts.summary));
                 if incident.reason.code == ReasonCode::RegionQuarantined {
-                    self.check_region_incident(sim, sim.world.region(&facts.about), incident);
+                    self.check_region_incident(sim, sim.world.region(&facts.resource), incident);
                 } else if incident.reason.code == ReasonCode::ChannelFailing {
-                    let channel = CHANNELS.iter().position(|it| *it == facts.about).unwrap();
+                    let channel = CHANNELS
+                        .iter()
+                        .position(|it| *it == facts.resource)
+                        .unwrap();
                     let until = if incident.is_open() {
                         FOREVER
                     } else {
@@ -163,7 +166,11 @@ impl Record {
         for transition in new_transitions {
             sim.trace(format_args!(
                 "{name} {} {} {:?} {:?} {}",
-                transition.kind, transition.scope, incident.resolution, incident.named, incident.id
+                transition.kind,
+                transition.scope,
+                incident.resolution,
+                incident.affected_regions,
+                incident.id
             ));
             self.check_decision(sim, number, incident, transition);
             self.check_flapping(sim, number, incident, transition);
@@ -226,11 +233,11 @@ impl Record {
         let needed = required(spec);
         let refuting = spec.regions.len() - needed + 1;
         let require = |holds, invariant| sim.require(holds, invariant, &spec.name);
-        let named = incident
-            .named
+        let affected_regions = incident
+            .affected_regions
             .iter()
             .filter(|region| monitor.spec.regions.contains(region));
-        let mut named = named.map(|region| sim.world.region(region.as_str()));
+        let mut affected_regions = affected_regions.map(|region| sim.world.region(region.as_str()));
         let counts = |region: &usize| spec.regions.contains(&sim.world.regions[*region]);
         match (transition.kind, incident.resolution) {
             (Widened, _) if stays_global(incident, transition) => {
@@ -274,7 +281,7 @@ impl Record {
                     .flat_map(|evidence| &evidence.regions);
                 require(
                     shown
-                        .filter(|it| it.standing == VoteState::Failing && it.confirmed)
+                        .filter(|it| it.vote_state == VoteState::Failing && it.confirmed)
                         .count()
                         >= needed,
                     "an incident stores the votes that prove it",
@@ -287,7 +294,7 @@ impl Record {
                         self.ages_unknown || vote.lasts >= spec.regional_after.max(spec.down_after)
                     })
                 };
-                let is_due = named
+                let is_due = affected_regions
                     .filter(counts)
                     .any(|region| lasts(region) && !votes.is_quarantined(region));
                 require(
@@ -334,7 +341,7 @@ impl Record {
                     "an incident stays global for a minute before it becomes regional",
                 );
                 require(
-                    !named.all(|region| votes.has_surely_recovered(region))
+                    !affected_regions.all(|region| votes.has_surely_recovered(region))
                         || transition.kind == Resolved,
                     "a recovered region does not delay the resolution",
                 );
@@ -363,7 +370,9 @@ impl Record {
                     "a recovery needs live Up votes that reach or rule out the quorum",
                 );
                 require(
-                    named.filter(counts).all(|region| votes.was_seen_up(region)),
+                    affected_regions
+                        .filter(counts)
+                        .all(|region| votes.was_seen_up(region)),
                     "every affected region recovered before the resolution",
                 );
             }
@@ -376,7 +385,7 @@ impl Record {
                             .is_none_or(|at| now >= at + secs(600))
                 };
                 require(
-                    votes.up() >= needed.min(refuting) && named.any(is_silent),
+                    votes.up() >= needed.min(refuting) && affected_regions.any(is_silent),
                     "a region is excluded only after ten minutes without results",
                 );
             }
@@ -456,7 +465,7 @@ impl Record {
 
     fn check_region_incident(&mut self, sim: &Sim, region: usize, incident: &Incident) {
         let (now, world, previous) = (sim.now(), &sim.world, &self.regions[region]);
-        let is_quarantined = incident.is_open() && !incident.named.is_empty();
+        let is_quarantined = incident.is_open() && !incident.affected_regions.is_empty();
         let active = || (0..self.monitors.len()).filter(|&number| self.monitors[number].is_active);
         let regions: BTreeSet<_> = active()
             .flat_map(|number| world.regions_of(&self.monitors[number].spec))

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use vigilmon_common::id::Epoch;
 use vigilmon_common::identity::{notification_key, start_epoch};
-use vigilmon_common::notify::row::{OutboxEntry, Purpose};
+use vigilmon_common::notify::outbox::{OutboxEntry, Purpose};
 
 use crate::coordinator::STORE_EPOCH;
 use crate::simulation::Sim;

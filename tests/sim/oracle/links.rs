@@ -6,10 +6,10 @@ use std::time::Duration;
 use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::incident::{Incident, TransitionKind};
 use vigilmon_common::notify::ack::DigestLink;
-use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::Handle;
-use vigilmon_store::{DeliveryRecord, DeliveryResult, HistoryRecord, KeptMessage};
+use vigilmon_store::{DeliveryRecord, DeliveryResult, HistoryRecord, StoredMessage};
 
 use super::Record;
 use crate::mutants::Defect;
@@ -38,7 +38,7 @@ fn failures(incident: &Incident) -> usize {
 
 fn incident_of(entry: &OutboxEntry) -> Option<IncidentId> {
     match entry.subject {
-        RowSubject::Incident(id) => Some(id),
+        OutboxEntrySubject::Incident(id) => Some(id),
         _ => None,
     }
 }
@@ -88,28 +88,28 @@ pub(crate) async fn attempted(
             .or_insert(link.at);
     }
     let record = |entry: &OutboxEntry| DeliveryRecord {
-        row: entry.id,
+        entry_id: entry.id,
         key: entry.key.clone(),
         channel: entry.channel,
         incident: incident_of(entry),
         event: entry.event.clone(),
         attempt: entry.attempts + 1,
         at: link.at,
-        took: Duration::ZERO,
+        duration: Duration::ZERO,
         result: match is_delivered {
             true => DeliveryResult::Sent,
             false => DeliveryResult::Failed,
         },
         detail: String::new(),
         subject: String::new(),
-        message: is_delivered.then(|| KeptMessage {
+        message: is_delivered.then(|| StoredMessage {
             seq: entry.seq,
             copy_of: None,
             body: entry.body.clone(),
             region_names: BTreeMap::new(),
         }),
         receiver: None,
-        refusals: Vec::new(),
+        rejected_recipients: Vec::new(),
     };
     let records = entries.iter().map(|it| HistoryRecord::Delivery(record(it)));
     engine

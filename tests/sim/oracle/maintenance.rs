@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use vigilmon_common::silence::{Schedule, Silence};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Marked, Span, Spans, Uptime, outages};
+use vigilmon_common::uptime::{MarkState, Span, Spans, Uptime, outages};
 
 use super::{LAG, Record};
 use crate::coordinator::receiver;
@@ -96,7 +96,7 @@ impl Record {
     fn downtime(&self, sim: &Sim, node: usize) -> Spans {
         let mut spans = Spans::default();
         for mark in self.incidents.values().flat_map(outages) {
-            if matches!(mark.what, Marked::Down(id, _) if id == sim.world.id(node)) {
+            if matches!(mark.state, MarkState::Down(id, _) if id == sim.world.id(node)) {
                 spans.add(Span {
                     from: mark.from,
                     to: mark.to.unwrap_or(sim.wall()),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::{Incident, Transition, TransitionKind};
 use vigilmon_common::notify::body::Body;
-use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntryState, OutboxEntrySubject, Purpose};
 use vigilmon_common::notify::warnings::monitor_of;
 use vigilmon_common::outcome::ReasonCode;
 
@@ -38,7 +38,7 @@ pub(crate) struct Messages {
 }
 
 struct Message {
-    row: OutboxEntry,
+    entry: OutboxEntry,
     queued_at: Duration,
     received_at: Option<Duration>,
     /// The sender cannot know that the notification arrived.
@@ -49,8 +49,8 @@ struct Message {
 
 impl Message {
     fn opens_channel_failure(&self) -> bool {
-        let reason = || Body::from_json(&self.row.body).ok()?.data.reason;
-        self.row.event == "system.opened"
+        let reason = || Body::from_json(&self.entry.body).ok()?.data.reason;
+        self.entry.event == "system.opened"
             && reason().is_some_and(|it| it.code == ReasonCode::ChannelFailing.as_str())
     }
 }
@@ -64,7 +64,7 @@ impl Messages {
 
     /// Call this for each entry that the outbox changes.
     pub(crate) fn changed(&mut self, sim: &Sim, entry: &OutboxEntry) {
-        let RowState::Superseded(key) = &entry.state else {
+        let OutboxEntryState::Superseded(key) = &entry.state else {
             return;
         };
         let Some(message) = self.stored.get_mut(&entry.id) else {
@@ -77,11 +77,11 @@ impl Messages {
         let monitor =
             |entry: &OutboxEntry| Some(Body::from_json(&entry.body).ok()?.data.monitor?.id);
         let is_later_alert = |by: &Message| {
-            by.row.key == *key
+            by.entry.key == *key
                 && by.received_at.is_some()
-                && by.row.id > entry.id
-                && by.row.subject != entry.subject
-                && monitor(&by.row).is_some_and(|it| Some(it) == monitor(entry))
+                && by.entry.id > entry.id
+                && by.entry.subject != entry.subject
+                && monitor(&by.entry).is_some_and(|it| Some(it) == monitor(entry))
         };
         sim.require(
             receiver(entry.channel) == MAIL && self.stored.values().any(is_later_alert),
@@ -93,7 +93,7 @@ impl Messages {
     /// The messages with the subject and channel of an entry.
     fn line<'a>(&'a self, entry: &'a OutboxEntry) -> impl Iterator<Item = &'a Message> {
         let all = self.stored.values();
-        all.filter(move |it| it.row.subject == entry.subject && it.row.channel == entry.channel)
+        all.filter(move |it| it.entry.subject == entry.subject && it.entry.channel == entry.channel)
     }
 
     /// The invariant about order ensures that the rest of the line is not sent either.
@@ -105,7 +105,8 @@ impl Messages {
             "the webhook receives every report of a channel",
         );
         require(
-            self.line(entry).any(|it| it.row.event == "system.resolved"),
+            self.line(entry)
+                .any(|it| it.entry.event == "system.resolved"),
             "a channel that keeps failing is reported",
         );
         require(
@@ -113,8 +114,8 @@ impl Messages {
             "an attempted report of a channel is not superseded",
         );
         let is_substitute = |by: &Message| {
-            by.row.key == key
-                && by.row.channel == entry.channel
+            by.entry.key == key
+                && by.entry.channel == entry.channel
                 && !by.is_superseded
                 && by.opens_channel_failure()
         };
@@ -127,8 +128,8 @@ impl Messages {
     pub(super) fn is_hook_notified(&self, incident: IncidentId, roles: &[usize]) -> bool {
         let mut waiting = self.stored.values().filter(|it| it.received_at.is_none());
         !waiting.any(|it| {
-            roles[receiver(it.row.channel)] == HOOK
-                && it.row.subject == RowSubject::Incident(incident)
+            roles[receiver(it.entry.channel)] == HOOK
+                && it.entry.subject == OutboxEntrySubject::Incident(incident)
         })
     }
 
@@ -174,13 +175,13 @@ impl Messages {
     /// Returns whether the outbox entry has just become ready to be sent.
     pub(super) fn stored(&mut self, sim: &Sim, entry: &OutboxEntry) -> bool {
         if entry.is_waiting()
-            || entry.state != RowState::Pending
+            || entry.state != OutboxEntryState::Pending
             || self.stored.contains_key(&entry.id)
         {
             return false;
         }
         self.keys.queued(sim, entry);
-        if matches!(entry.subject, RowSubject::Warning(_)) {
+        if matches!(entry.subject, OutboxEntrySubject::Warning(_)) {
             let key = (monitor_of(entry).unwrap(), receiver(entry.channel));
             let is_first = match entry.event == WARNING_RAISED {
                 true => self.warned.insert(key, entry.id).is_none(),
@@ -188,11 +189,13 @@ impl Messages {
             };
             sim.require(is_first, "a warning is raised and cleared once", &entry.key);
         }
-        if let (Purpose::Step, RowSubject::Incident(incident)) = (entry.purpose, &entry.subject) {
+        if let (Purpose::Step, OutboxEntrySubject::Incident(incident)) =
+            (entry.purpose, &entry.subject)
+        {
             sim.count("escalations");
             // A handoff passes on a step that has already notified another member.
             let is_to_member = |row: &OutboxEntry| sim.world.is_member(receiver(row.channel));
-            let mut earlier = self.stored.values().map(|it| &it.row);
+            let mut earlier = self.stored.values().map(|it| &it.entry);
             let is_handoff = is_to_member(entry)
                 && earlier.any(|it| it.subject == entry.subject && is_to_member(it));
             sim.require(
@@ -211,7 +214,7 @@ impl Messages {
         self.stored.insert(
             entry.id,
             Message {
-                row: entry.clone(),
+                entry: entry.clone(),
                 queued_at: sim.now(),
                 received_at: None,
                 may_be_redelivered: false,
@@ -266,7 +269,7 @@ impl Messages {
             return require(false, "no message is sent that was not stored");
         };
         require(
-            (&entry.key, &entry.body) == (&message.row.key, &message.row.body),
+            (&entry.key, &entry.body) == (&message.entry.key, &message.entry.body),
             "all attempts carry the same key and body",
         );
         if message.received_at.replace(sim.now()).is_some() {
@@ -277,8 +280,8 @@ impl Messages {
             );
         }
         message.may_be_redelivered = is_response_lost;
-        let subject = message.row.subject.clone();
-        if let RowSubject::Incident(id) = subject {
+        let subject = message.entry.subject.clone();
+        if let OutboxEntrySubject::Incident(id) = subject {
             self.reached.insert(
                 (id, receiver(entry.channel)),
                 (entry.seq, message.queued_at),
@@ -287,16 +290,16 @@ impl Messages {
         let mut related = self
             .stored
             .values()
-            .filter(|other| other.row.subject == subject && other.row.channel == entry.channel);
+            .filter(|other| other.entry.subject == subject && other.entry.channel == entry.channel);
         require(
             related
                 .clone()
-                .all(|other| other.row.seq >= entry.seq || other.received_at.is_some()),
+                .all(|other| other.entry.seq >= entry.seq || other.received_at.is_some()),
             "messages of an incident come in order",
         );
         let is_opening = |event: &str| event.ends_with(".opened") || event == WARNING_RAISED;
         require(
-            related.any(|other| is_opening(&other.row.event) && other.received_at.is_some()),
+            related.any(|other| is_opening(&other.entry.event) && other.received_at.is_some()),
             "the first message of an incident is its opening",
         );
     }

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use vigilmon_common::fleet::unjudged::outages;
+use vigilmon_common::fleet::unevaluated::outages;
 use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::Severity;
-use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 
 use super::silence::listed;
 use super::{LAG, Record};
@@ -56,7 +56,7 @@ impl Record {
     /// The monitors without passes that a notification reports as failing.
     fn reported_by(&self, sim: &Sim, entry: &OutboxEntry) -> BTreeSet<usize> {
         match &entry.subject {
-            RowSubject::Incident(id) if entry.event != "system.resolved" => {
+            OutboxEntrySubject::Incident(id) if entry.event != "system.resolved" => {
                 let unpassed = self.unpassed.get(id);
                 unpassed.map(|it| it & &listed(&sim.world, &self.incidents[id]))
             }
@@ -67,7 +67,8 @@ impl Record {
 
     /// Checks a notification that has just become ready to be sent. A window does not recall a queued one.
     pub(super) fn check_report_silences(&self, sim: &Sim, entry: &OutboxEntry) {
-        let (RowSubject::Incident(id), to) = (&entry.subject, receiver(entry.channel)) else {
+        let (OutboxEntrySubject::Incident(id), to) = (&entry.subject, receiver(entry.channel))
+        else {
             return;
         };
         let is_silenced = |monitor| self.is_surely_silenced(sim, monitor, to);

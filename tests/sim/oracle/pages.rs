@@ -10,7 +10,7 @@ use std::time::Duration;
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{Scope, Subject, Transition, TransitionKind};
 use vigilmon_common::notify::body::Body;
-use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 use vigilmon_common::outcome::ReasonCode;
 
 use super::Record;
@@ -93,7 +93,7 @@ impl Record {
 
     /// Records a global opening, widening or relapse, or the opening of a system incident that lists monitors.
     fn record_hook_alert(&mut self, sim: &Sim, entry: &OutboxEntry) {
-        let RowSubject::Incident(id) = entry.subject else {
+        let OutboxEntrySubject::Incident(id) = entry.subject else {
             return;
         };
         // A held opening reports the current scope.
@@ -135,7 +135,9 @@ impl Record {
 
     /// Whether an entry reports a narrowing, a comment or "up for now".
     pub(crate) fn is_minor_update(&self, entry: &OutboxEntry) -> bool {
-        let (RowSubject::Incident(id), "incident.updated") = (&entry.subject, &*entry.event) else {
+        let (OutboxEntrySubject::Incident(id), "incident.updated") =
+            (&entry.subject, &*entry.event)
+        else {
             return false;
         };
         let mut transitions = self
@@ -152,7 +154,7 @@ impl Record {
 
     /// Returns `None` if the entry is not a page, or reports a receiver that still fails.
     fn page(&self, sim: &Sim, entry: &OutboxEntry) -> Option<Page> {
-        let RowSubject::Incident(id) = entry.subject else {
+        let OutboxEntrySubject::Incident(id) = entry.subject else {
             return None;
         };
         let incident = self.incidents.get(&id)?;
@@ -172,13 +174,16 @@ impl Record {
         let subject = match &incident.subject {
             Subject::Monitor(facts) => facts.name.clone(),
             Subject::System(facts) if code == ReasonCode::ChannelFailing => {
-                let reported = CHANNELS.iter().position(|it| *it == facts.about).unwrap();
+                let reported = CHANNELS
+                    .iter()
+                    .position(|it| *it == facts.resource)
+                    .unwrap();
                 if sim.receiver_fault(reported).is_some() {
                     return None;
                 }
                 "any channel".to_owned()
             }
-            Subject::System(facts) => facts.about.clone(),
+            Subject::System(facts) => facts.resource.clone(),
         };
         Some(Page {
             kind,

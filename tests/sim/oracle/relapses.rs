@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vigilmon_common::incident::{Incident, IncidentStatus, Transition, TransitionKind};
-use vigilmon_common::notify::row::{RowState, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntryState, OutboxEntrySubject};
 use vigilmon_store::Change;
 
 use super::Record;
@@ -98,10 +98,10 @@ impl Record {
                 sim.count(situation);
             }
             let has_entry = commit.iter().any(|change| {
-                matches!(change, Change::PutRow(entry)
-                    if entry.subject == RowSubject::Incident(incident.id)
+                matches!(change, Change::PutOutboxEntry(entry)
+                    if entry.subject == OutboxEntrySubject::Incident(incident.id)
                         && (entry.seq, entry.channel) == (transition.seq, channel(to))
-                        && (entry.event.as_str(), &entry.state) == ("incident.updated", &RowState::Pending))
+                        && (entry.event.as_str(), &entry.state) == ("incident.updated", &OutboxEntryState::Pending))
             });
             let skipped = &incident.scheduled.handoffs.skipped;
             sim.require(

@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_common::decide::{Status, detection_bound};
-use vigilmon_common::fleet::unjudged::outages::monitors_of;
+use vigilmon_common::fleet::unevaluated::outages::monitors_of;
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{
     AFFECTED_MAX, Incident, IncidentStatus, Resolution, Scope, Subject, Transition, TransitionKind,
 };
 use vigilmon_common::monitor::{CheckHash, Monitor, MonitorSpec, Severity};
-use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 use vigilmon_common::outcome::{Outcome, ReasonCode};
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::vote::SummaryEntry;
@@ -33,7 +33,7 @@ const RECHECK: Duration = secs(70);
 /// The time between two groups of outages without a quorum.
 const OUTAGE_SPACING: Duration = secs(30);
 /// The time between two `monitors_unjudged` incidents of an audience doubles from this to an hour.
-const UNJUDGED_SPACING: Duration = secs(60);
+const UNEVALUATED_SPACING: Duration = secs(60);
 const HOUR: Duration = secs(3600);
 
 #[derive(Default)]
@@ -45,7 +45,7 @@ pub(super) struct Backstop {
     up_for_now: BTreeSet<(IncidentId, u32)>,
     next_outage_group: Duration,
     /// When each audience's latest `monitors_unjudged` incident opened, and how long the next must wait.
-    unjudged: BTreeMap<Audience, (Duration, Duration)>,
+    unevaluated: BTreeMap<Audience, (Duration, Duration)>,
     /// The audience of each open `monitors_unjudged` incident.
     open: BTreeMap<IncidentId, Audience>,
 }
@@ -87,7 +87,7 @@ pub(super) struct Wait {
 enum Report {
     /// The monitors that were listed in the opening, and still are.
     Outage(BTreeSet<usize>),
-    Unjudged(BTreeSet<usize>),
+    Unevaluated(BTreeSet<usize>),
     /// The region is lost or blind, unless the incident names it as quarantined.
     Region(usize),
 }
@@ -95,7 +95,7 @@ enum Report {
 impl Backstop {
     pub(super) fn new(world: &World) -> Self {
         let waits = world.monitors.iter().map(|monitor| Wait {
-            check_hash: monitor.spec.meaning(),
+            check_hash: monitor.spec.check_hash(),
             limit: limit(&monitor.spec),
             restarted_at: Duration::ZERO,
             covered_at: Duration::ZERO,
@@ -118,7 +118,7 @@ impl Backstop {
 
     pub(super) fn restart(&mut self, now: Duration) {
         self.waits.iter_mut().for_each(|wait| wait.restart(now));
-        self.unjudged.clear();
+        self.unevaluated.clear();
     }
 
     pub(super) fn status_stored(&mut self, monitor: usize, status: Option<Status>, now: Duration) {
@@ -136,7 +136,7 @@ impl Backstop {
         self.reports
             .iter()
             .filter_map(move |(id, report)| match report {
-                Report::Outage(all) | Report::Unjudged(all) => {
+                Report::Outage(all) | Report::Unevaluated(all) => {
                     all.contains(&monitor).then_some(*id)
                 }
                 Report::Region(_) => None,
@@ -195,7 +195,7 @@ pub(super) fn listed(world: &World, incident: &Incident) -> BTreeSet<usize> {
 impl Record {
     pub(super) fn result_delivered(&mut self, sim: &Sim, result: &CheckResult) {
         let wait = &mut self.backstop.waits[sim.world.monitor(result.monitor)];
-        if result.meaning != wait.check_hash {
+        if result.check_hash != wait.check_hash {
             return;
         }
         wait.obstacle = None;
@@ -219,7 +219,7 @@ impl Record {
             Outcome::Down(_) => entry.other_age,
             Outcome::Inconclusive(_) => None,
         };
-        if let Some(age) = age.filter(|_| entry.meaning == wait.check_hash) {
+        if let Some(age) = age.filter(|_| entry.check_hash == wait.check_hash) {
             wait.passed(sim.now(), age);
         }
     }
@@ -251,7 +251,7 @@ impl Record {
         let before = &self.monitors[number];
         let mut regions = saved.spec.regions.iter();
         let has_new_region = regions.any(|it| !before.spec.regions.contains(it));
-        if wait.check_hash != saved.spec.meaning() || has_new_region || !before.is_active {
+        if wait.check_hash != saved.spec.check_hash() || has_new_region || !before.is_active {
             wait.restart(sim.now());
         }
         // A shorter limit applies from the edit, unless the previous one ends earlier.
@@ -260,7 +260,7 @@ impl Record {
             let since = wait.passed_at.max(wait.restarted_at);
             wait.restart(sim.now().min(since + shortened_by));
         }
-        (wait.check_hash, wait.limit) = (saved.spec.meaning(), limit(&saved.spec));
+        (wait.check_hash, wait.limit) = (saved.spec.check_hash(), limit(&saved.spec));
     }
 
     pub(super) fn record_reports(&mut self, sim: &Sim, incident: &Incident, new: &[Transition]) {
@@ -277,7 +277,7 @@ impl Record {
             backstop.reports.remove(&incident.id);
             backstop.open.remove(&incident.id);
         }
-        if let Some(Report::Outage(monitors) | Report::Unjudged(monitors)) =
+        if let Some(Report::Outage(monitors) | Report::Unevaluated(monitors)) =
             backstop.reports.get_mut(&incident.id)
         {
             let listed = listed(&sim.world, incident);
@@ -293,7 +293,7 @@ impl Record {
             backstop.next_outage_group = now + OUTAGE_SPACING;
         } else if incident.reason.code == ReasonCode::MonitorsUnjudged {
             sim.count("reports of unevaluated monitors");
-            self.record_unjudged(sim, incident);
+            self.record_unevaluated(sim, incident);
         } else {
             return;
         }
@@ -303,18 +303,18 @@ impl Record {
         self.check_report(sim, incident);
     }
 
-    fn record_unjudged(&mut self, sim: &Sim, incident: &Incident) {
+    fn record_unevaluated(&mut self, sim: &Sim, incident: &Incident) {
         let (now, mut monitors) = (sim.now(), listed(&sim.world, incident));
         monitors.retain(|_| followed_monitors(incident).is_some());
         let audience = monitors.first().and_then(|&it| self.audience(sim, it));
         let backstop = &mut self.backstop;
-        let spacing = match backstop.unjudged.get(&audience) {
+        let spacing = match backstop.unevaluated.get(&audience) {
             Some(&(at, spacing)) if now < at + HOUR + LAG || spacing == HOUR => {
                 HOUR.min(spacing * 2)
             }
-            _ => UNJUDGED_SPACING,
+            _ => UNEVALUATED_SPACING,
         };
-        backstop.unjudged.insert(audience, (now, spacing));
+        backstop.unevaluated.insert(audience, (now, spacing));
         backstop.open.insert(incident.id, audience);
         for monitor in monitors {
             backstop.waits[monitor].reported_at = Some(now);
@@ -332,10 +332,17 @@ impl Record {
         let reported_at = backstop.waits[monitor].reported_at;
         let is_noisy = reported_at.is_some_and(|at| sim.now() < at + HOUR)
             || backstop.open.values().any(|it| *it == audience);
-        let unjudged = backstop.unjudged.get(&audience);
-        let unjudged =
-            unjudged.map(|&(at, spacing)| at + if is_noisy { spacing } else { UNJUDGED_SPACING });
-        backstop.next_outage_group.max(unjudged.unwrap_or_default())
+        let unevaluated = backstop.unevaluated.get(&audience);
+        let unevaluated = unevaluated.map(|&(at, spacing)| {
+            at + if is_noisy {
+                spacing
+            } else {
+                UNEVALUATED_SPACING
+            }
+        });
+        backstop
+            .next_outage_group
+            .max(unevaluated.unwrap_or_default())
     }
 
     /// A monitor that has a verdict is listed in a system incident only if it is overdue.
@@ -358,7 +365,7 @@ impl Record {
 
     /// Records a notification that has just become ready to be sent.
     pub(super) fn record_notification(&mut self, sim: &Sim, entry: &OutboxEntry) {
-        let RowSubject::Incident(id) = entry.subject else {
+        let OutboxEntrySubject::Incident(id) = entry.subject else {
             return;
         };
         let (world, incident) = (&sim.world, &self.incidents[&id]);
@@ -383,10 +390,10 @@ impl Record {
                         if monitors.len() == AFFECTED_MAX {
                             monitors.extend(0..world.monitors.len());
                         }
-                        Report::Unjudged(monitors)
+                        Report::Unevaluated(monitors)
                     }
                     ReasonCode::RegionLost | ReasonCode::RegionQuarantined => {
-                        Report::Region(world.region(&facts.about))
+                        Report::Region(world.region(&facts.resource))
                     }
                     _ => return,
                 };
@@ -431,9 +438,9 @@ impl Record {
         reports.any(|it| matches!(it, Report::Outage(monitors) if monitors.contains(&monitor)))
     }
 
-    pub(crate) fn is_in_unjudged_report(&self, monitor: usize) -> bool {
+    pub(crate) fn is_in_unevaluated_report(&self, monitor: usize) -> bool {
         let mut reports = self.backstop.reports.values();
-        reports.any(|it| matches!(it, Report::Unjudged(monitors) if monitors.contains(&monitor)))
+        reports.any(|it| matches!(it, Report::Unevaluated(monitors) if monitors.contains(&monitor)))
     }
 
     /// Whether each region that could check the monitor is reported as lost or blind.
@@ -441,7 +448,7 @@ impl Record {
         let is_reported = |region: usize| {
             self.backstop.reports.iter().any(|(id, report)| {
                 matches!(report, Report::Region(it) if *it == region)
-                    && self.incidents[id].named.is_empty()
+                    && self.incidents[id].affected_regions.is_empty()
             })
         };
         if self.backstop.reports.is_empty() {
@@ -461,7 +468,7 @@ impl Record {
 
     /// The longest time from now until a monitor without further passes must be reported.
     pub(crate) fn report_bound(&self, sim: &Sim, monitor: usize) -> Duration {
-        let passing = self.backstop.unjudged.get(&None);
+        let passing = self.backstop.unevaluated.get(&None);
         let passing = passing.map_or(Duration::ZERO, |&(at, spacing)| at + spacing);
         let grouping = passing.max(self.next_group(sim, monitor));
         let grouping = grouping.saturating_sub(sim.now());
@@ -515,7 +522,7 @@ impl Record {
     /// Names the likely cause of a violation, so that each mutant must be caught in its own scenario.
     fn silence_invariant(&self, monitor: usize) -> &'static str {
         let mut reports = self.backstop.reports.values();
-        let is_absorbed = reports.any(|it| matches!(it, Report::Unjudged(_)));
+        let is_absorbed = reports.any(|it| matches!(it, Report::Unevaluated(_)));
         let open = self.monitors[monitor].open.as_ref();
         match self.backstop.waits[monitor].obstacle {
             _ if open

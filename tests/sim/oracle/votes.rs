@@ -40,7 +40,7 @@ pub(crate) struct Check {
     latest_start: Duration,
     /// When the engine got it as a live result.
     pub(super) handed_at: Option<Duration>,
-    is_summarised: bool,
+    is_summarized: bool,
     /// The engine evaluated the result, and no newer one had superseded it.
     is_counted: bool,
     pub(crate) is_acknowledged: bool,
@@ -56,12 +56,12 @@ impl Check {
         Self {
             run: run.run,
             observed,
-            check_hash: run.meaning,
+            check_hash: run.check_hash,
             started,
             ended,
             latest_start: started,
             handed_at: None,
-            is_summarised: false,
+            is_summarized: false,
             is_counted: false,
             is_acknowledged: false,
         }
@@ -89,8 +89,8 @@ impl Record {
     fn check_index(&self, sim: &Sim, agent: usize, result: &CheckResult) -> CheckIndex {
         let monitor = sim.world.monitor(result.monitor);
         let mut checks = self.monitors[monitor].checks[agent].iter();
-        let index =
-            checks.rposition(|check| (check.run, check.check_hash) == (result.run, result.meaning));
+        let index = checks
+            .rposition(|check| (check.run, check.check_hash) == (result.run, result.check_hash));
         (monitor, index.expect("this agent made the check"))
     }
 
@@ -140,13 +140,13 @@ impl Record {
         }
     }
 
-    pub(crate) fn summarised(&mut self, agent: usize, sent: Duration, hidden_delay: Duration) {
+    pub(crate) fn summarized(&mut self, agent: usize, sent: Duration, hidden_delay: Duration) {
         let checks = self
             .monitors
             .iter_mut()
             .flat_map(|monitor| &mut monitor.checks[agent]);
         for check in checks.filter(|check| check.ended <= sent) {
-            check.is_summarised = true;
+            check.is_summarized = true;
             check.latest_start = check.latest_start.max(check.started + hidden_delay);
         }
     }
@@ -170,7 +170,7 @@ impl Record {
             record: self,
             monitor,
             spec: &monitor.spec,
-            check_hash: monitor.spec.meaning(),
+            check_hash: monitor.spec.check_hash(),
             now: sim.now(),
         }
     }
@@ -212,7 +212,7 @@ impl Votes<'_> {
         let checks = self.monitor.checks[agent].iter();
         checks.filter(|check| {
             check.check_hash == self.check_hash
-                && (check.handed_at.is_some() || check.is_summarised)
+                && (check.handed_at.is_some() || check.is_summarized)
         })
     }
 

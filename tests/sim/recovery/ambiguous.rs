@@ -110,7 +110,7 @@ impl Recovery<'_> {
             bound.max(secs(315)),
             "denials after a pass do not lower the quorum, and are reported",
             &spec.name,
-            |record| record.is_in_unjudged_report(monitor),
+            |record| record.is_in_unevaluated_report(monitor),
         )
         .await;
         self.end_fault(denial);
@@ -183,7 +183,7 @@ impl Recovery<'_> {
             sleep(secs(1)).await;
             for (monitor, spec) in &healthy {
                 sim.require(
-                    !sim.record().is_in_unjudged_report(*monitor),
+                    !sim.record().is_in_unevaluated_report(*monitor),
                     "a suspension causes no report of healthy monitors",
                     &spec.name,
                 );

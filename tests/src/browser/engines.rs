@@ -52,7 +52,7 @@ pub(super) struct Driver {
 pub(super) fn chromium(directory: &Path, port: u16) -> Driver {
     let server = Plan::system("chromedriver")
         .args([format!("--port={port}")])
-        .folder(directory)
+        .directory(directory)
         .start(&directory.join("driver.log"));
     let mut arguments = Vec::from(CHROMIUM_ARGUMENTS.map(str::to_owned));
     arguments.extend([
@@ -88,7 +88,7 @@ pub(super) fn webkit(directory: &Path, port: u16) -> Driver {
         .env("GDK_BACKEND", "x11")
         .env("HOME", directory)
         .env("WEBKIT_DISABLE_COMPOSITING_MODE", "1")
-        .folder(directory)
+        .directory(directory)
         .start(&directory.join("driver.log"));
     Driver {
         processes: vec![server, screen],

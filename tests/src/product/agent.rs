@@ -153,7 +153,7 @@ impl Agent {
         std::fs::write(&file, settings).expect("a file can be written");
         let process = Plan::new(up.build().program("vigilmon-agent"))
             .args([OsStr::new("--config"), file.as_os_str()])
-            .folder("/")
+            .directory("/")
             .start(&directory.path().join("log"));
         Self {
             process,
@@ -234,6 +234,6 @@ fn launch(
         .args(["--allow-net", "127.0.0.0/8", "--ca-file"])
         .args([ca_file])
         .env("VIGILMON_AGENT_TOKEN", token)
-        .folder(directory)
+        .directory(directory)
         .start(&directory.join("log"))
 }

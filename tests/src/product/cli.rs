@@ -26,7 +26,7 @@ pub fn run_without_context(directory: &Path, arguments: &[&str]) -> Done {
     let output = Plan::new(programs::vigilmon("vigilmon"))
         .args(arguments)
         .env("HOME", directory)
-        .folder(directory)
+        .directory(directory)
         .within(&namespaces::without_installation(directory))
         .command()
         .output();
@@ -92,7 +92,7 @@ impl Cli {
             .args(arguments)
             .env("VIGILMON_CONTEXT", &self.context)
             .env("TZ", "UTC")
-            .folder(&self.directory)
+            .directory(&self.directory)
             .within(&self.within);
         let set = |plan: Plan, (name, value): &(String, String)| plan.env(name, value);
         self.environment.iter().fold(plan, set).command()
@@ -105,7 +105,7 @@ impl Cli {
             .args(arguments)
             .env("VIGILMON_CONTEXT", &self.context)
             .env("TZ", "UTC")
-            .folder(&self.directory)
+            .directory(&self.directory)
             .within(&self.within)
             .start(out)
     }

@@ -118,14 +118,14 @@ impl Job {
             number += 1;
             let sent = Instant::now();
             let response = self.ping(&mut connection, number);
-            let took = sent.elapsed();
+            let duration = sent.elapsed();
             {
                 let mut stats = self.stats.lock().expect("no job panics");
                 stats.sent = number;
                 match response {
                     Ok(200) => {
                         stats.answered.push(number);
-                        stats.slowest = stats.slowest.max(took);
+                        stats.slowest = stats.slowest.max(duration);
                     }
                     Ok(status) => stats.refused.push(status),
                     Err(_) => connection = None,

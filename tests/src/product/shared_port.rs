@@ -97,7 +97,7 @@ impl SharedPort {
     }
 
     fn start_agent(&self, token: &str) -> Process {
-        let log = tempfile::NamedTempFile::new_in(self.up.folder());
+        let log = tempfile::NamedTempFile::new_in(self.up.directory());
         let log = log.expect("the directory is writable").keep();
         Plan::new(self.up.build().program("vigilmon-agent"))
             .args(["--allow-net", "127.0.0.0/8"])

@@ -133,7 +133,7 @@ pub struct Up {
     // Drop order: the process first, then the directory with its log.
     process: Process,
     database: Option<Database>,
-    folder: TempDir,
+    directory: TempDir,
     build: Build,
     http: u16,
     grpc: u16,
@@ -157,7 +157,7 @@ impl Up {
         let process = launch(directory.path(), http, grpc, options, database.as_ref());
         let mut up = Self {
             database,
-            folder: directory,
+            directory,
             build: options.build,
             http,
             grpc,
@@ -178,12 +178,12 @@ impl Up {
         std::fs::write(&file, settings(http, grpc)).expect("the file can be written");
         let process = Plan::new(programs::vigilmon("vigilmon-coordinator"))
             .args([OsString::from("--config"), file.into_os_string()])
-            .folder("/")
+            .directory("/")
             .start(&directory.path().join(format!("log-{http}")));
         let mut up = Self {
             process,
             database: None,
-            folder: directory,
+            directory,
             build: Build::Current,
             http,
             grpc,
@@ -211,7 +211,7 @@ impl Up {
         self.process.kill();
         self.build = options.build;
         self.process = launch(
-            self.folder.path(),
+            self.directory.path(),
             self.http,
             self.grpc,
             options,
@@ -250,14 +250,14 @@ impl Up {
 
     /// The working directory.
     #[must_use]
-    pub fn folder(&self) -> &Path {
-        self.folder.path()
+    pub fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
     /// The data directory.
     #[must_use]
     pub fn data(&self) -> PathBuf {
-        data(self.folder.path())
+        data(self.directory.path())
     }
 
     /// The URL of a path on the HTTP port.
@@ -293,7 +293,7 @@ impl Up {
     /// A CLI for this coordinator.
     #[must_use]
     pub fn cli(&self) -> Cli {
-        Cli::new(&self.data().join("context.toml"), self.folder.path()).build(self.build)
+        Cli::new(&self.data().join("context.toml"), self.directory.path()).build(self.build)
     }
 }
 
@@ -342,7 +342,7 @@ fn launch(
     let mut plan = Plan::new(options.build.program(&options.program))
         .args(all_in_one)
         .args(&options.arguments)
-        .folder(directory)
+        .directory(directory)
         .within(&options.within);
     if !is_standalone && !data(directory).join("agents.toml").exists() {
         // The flag and the variable in `options` override this.

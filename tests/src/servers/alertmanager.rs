@@ -41,7 +41,7 @@ impl Alertmanager {
                 "--cluster.listen-address=",
             ])
             .args([format!("--web.listen-address=127.0.0.1:{port}")])
-            .folder(directory.path())
+            .directory(directory.path())
             .start(&directory.path().join("log"));
         let mut server = Self {
             process,
@@ -78,7 +78,7 @@ impl Alertmanager {
         let output = Plan::system("amtool")
             .args(["config", "routes", "test", "--config.file=config.yml"])
             .args(labels.split(' '))
-            .folder(directory.path())
+            .directory(directory.path())
             .command()
             .output()
             .expect("amtool can be started");

@@ -113,7 +113,7 @@ impl Application {
         let port = ports::free();
         let server = serve(port, directory.path())
             .env("PYTHONDONTWRITEBYTECODE", "1")
-            .folder(programs::tests().join("apps").join(name))
+            .directory(programs::tests().join("apps").join(name))
             .start(&directory.path().join("log"));
         let mut application = Self {
             server,

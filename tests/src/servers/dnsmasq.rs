@@ -92,6 +92,6 @@ fn start(address: SocketAddr, records: &[&str], directory: &Path) -> Process {
             format!("--port={}", address.port()),
         ])
         .args(records.iter().map(|record| format!("--{record}")))
-        .folder(directory)
+        .directory(directory)
         .start(&directory.join("log"))
 }

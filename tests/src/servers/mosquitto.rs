@@ -43,7 +43,7 @@ impl Mosquitto {
         let (certificate, key) = (certificate.display(), key.display());
         let hashed = Plan::system("mosquitto_passwd")
             .args(["-c", "-b", "passwords", USER, PASSWORD])
-            .folder(directory.path())
+            .directory(directory.path())
             .command()
             .status();
         assert!(hashed.expect("mosquitto_passwd is installed").success());
@@ -59,7 +59,7 @@ impl Mosquitto {
         write("config", &config);
         let mut server = Plan::system("mosquitto")
             .args(["-c", "config"])
-            .folder(directory.path())
+            .directory(directory.path())
             .start(&directory.path().join("log"));
         wait::until_true("Mosquitto listens", START_TIMEOUT, || {
             server.must_run();

@@ -39,7 +39,7 @@ impl Nginx {
         let mut server = Plan::system("nginx")
             .args(["-e", "stderr", "-c", "nginx.conf", "-p"])
             .args([directory.path()])
-            .folder(directory.path())
+            .directory(directory.path())
             .account(account)
             .start(&directory.path().join("log"));
         wait::until_true("nginx responds", START_TIMEOUT, || {

@@ -100,7 +100,7 @@ impl Provider {
         let mut process = Plan::new(programs::node_packages().join("node"))
             .args([programs::tests().join("apps/oidc/provider.mjs")])
             .args([settings.to_string()])
-            .folder(programs::node_packages())
+            .directory(programs::node_packages())
             .start(&directory.path().join("log"));
         wait::until_true("the provider listens", START_TIMEOUT, || {
             process.must_run();

@@ -134,7 +134,7 @@ impl Postgres {
             .args(arguments)
             .args(["--no-sync", "-D"])
             .args([self.data()])
-            .folder(self.directory.path())
+            .directory(self.directory.path())
             .account(self.account)
             .command()
             .output()
@@ -158,7 +158,7 @@ impl Postgres {
                 "-D".as_ref(),
                 &self.data(),
             ])
-            .folder(self.directory.path())
+            .directory(self.directory.path())
             .account(self.account)
             .start(&log);
         let server = self.server.insert(server);

@@ -99,7 +99,7 @@ impl Proxy {
             TempDir::with_prefix("vigilmon-proxy-").expect("a directory can be created");
         let port = ports::free();
         let mut server = plan(port, &directory)
-            .folder(directory.path())
+            .directory(directory.path())
             .start(&directory.path().join("log"));
         let address = format!("127.0.0.1:{port}");
         wait::until_true("the proxy listens", START_TIMEOUT, || {

@@ -52,7 +52,7 @@ impl Synapse {
         let process = Plan::new(programs::python("python"))
             .args(["-m", "synapse.app.homeserver", "--config-path"])
             .args([file])
-            .folder(directory.path())
+            .directory(directory.path())
             .start(&directory.path().join("log"));
         Self {
             process,

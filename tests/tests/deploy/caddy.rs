@@ -19,10 +19,10 @@ fn start_caddy(reader: &Reader, caddyfile: &str) -> Process {
     reader.write("Caddyfile", caddyfile);
     Plan::new("caddy")
         .args(["run"])
-        .env("XDG_CONFIG_HOME", reader.folder())
-        .env("XDG_DATA_HOME", reader.folder())
-        .folder(reader.folder())
-        .start(&reader.folder().join("log"))
+        .env("XDG_CONFIG_HOME", reader.directory())
+        .env("XDG_DATA_HOME", reader.directory())
+        .directory(reader.directory())
+        .start(&reader.directory().join("log"))
 }
 
 #[test]
@@ -30,7 +30,7 @@ fn only_a_system_ca_token_joins_through_caddy_on_the_port_of_the_dashboard() {
     let reader = Reader::new();
     let shared = SharedPort::start(
         &reader
-            .folder()
+            .directory()
             .join("storage/pki/authorities/local/root.crt"),
     );
     reader.link(&shared.up.authority(), "vigilmon-ca.pem");

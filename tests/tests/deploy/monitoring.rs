@@ -23,7 +23,7 @@ fn shipped(name: &str) -> PathBuf {
 }
 
 fn apply(coordinator: &Up, configuration: &Value) {
-    let file = coordinator.folder().join("vigilmon.yaml");
+    let file = coordinator.directory().join("vigilmon.yaml");
     fs::write(&file, configuration.to_string()).unwrap();
     coordinator
         .cli()

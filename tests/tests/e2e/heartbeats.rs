@@ -49,9 +49,9 @@ impl HeartbeatFixture {
 
     /// Starts the fixture. `more` adjusts the coordinator's options and receives its directory.
     pub(crate) fn start_with(more: impl FnOnce(Options, &Path) -> Options) -> Self {
-        let folder = tempfile::tempdir().expect("a directory can be created");
-        let options = more(Options::coordinator(), folder.path());
-        let up = Up::start_in(folder, &options);
+        let directory = tempfile::tempdir().expect("a directory can be created");
+        let options = more(Options::coordinator(), directory.path());
+        let up = Up::start_in(directory, &options);
         let receiver = Receiver::start();
         let cli = up.cli();
         let hook = receiver.url(HOOK);

@@ -63,7 +63,7 @@ impl RegionsWithDns {
 }
 
 fn start_agent(up: &Up, region: &str, resolver: Ipv4Addr) -> Process {
-    let directory = up.folder().join(region);
+    let directory = up.directory().join(region);
     fs::create_dir_all(directory.join("scripts")).unwrap();
     fs::write(
         directory.join("resolv.conf"),
@@ -83,6 +83,6 @@ fn start_agent(up: &Up, region: &str, resolver: Ipv4Addr) -> Process {
         .args(["--allow-net", &resolver.to_string()])
         .env("VIGILMON_AGENT_TOKEN", token.trim())
         .within(&within)
-        .folder(&directory)
+        .directory(&directory)
         .start(&directory.join("log"))
 }

@@ -35,7 +35,7 @@ fn a_live_update_confirms_a_new_agent_and_keeps_the_commands() {
     let (variable, _) = command.split_once(' ').unwrap();
     let (name, token) = variable.split_once('=').unwrap();
     let plan = Plan::new(programs::vigilmon("vigilmon-agent")).env(name, token);
-    let _agent = plan.start(&up.folder().join("agent.log"));
+    let _agent = plan.start(&up.directory().join("agent.log"));
     wait_for_text(&browser, "#enrollment", "Connected");
     assert_eq!(browser.text("#shell-command"), command);
 

@@ -88,7 +88,7 @@ fn the_alert_delay_of_eleven_monitors_changes_in_one_action() {
     let staging = (1..=11).map(|n| format!("staging-{n}"));
     let monitor = |name: String| format!("  - name: {name}\n    http: {{url: '{url}'}}\n");
     let monitors: String = staging.chain(["shop".to_owned()]).map(monitor).collect();
-    let file = up.folder().join("monitors.yaml");
+    let file = up.directory().join("monitors.yaml");
     std::fs::write(&file, format!("monitors:\n{monitors}")).unwrap();
     cli.ok(&["apply", "-f", file.to_str().unwrap()]);
     cli.ok(&["channel", "add", "chat", "--webhook", &url]);

@@ -347,7 +347,7 @@ fn the_steps_of_a_multistep_check_are_listed_for_the_monitor_and_its_incident() 
     let up = Up::start(&Options::new().args(&["--regions", "local"]));
     let (cli, site) = (up.cli(), Target::start());
     let steps = "[{name: <b>login</b>}, {name: create_an_order_for_the_monitoring_account}, {}]";
-    std::fs::write(up.folder().join("steps.yaml"), steps).unwrap();
+    std::fs::write(up.directory().join("steps.yaml"), steps).unwrap();
     let add = ["monitor", "add", "shop", "--every", "1s", "--multistep"];
     cli.ok(&[&add[..], &[&site.url(), "--steps", "@steps.yaml"]].concat());
     let browser = Browser::start();

@@ -31,7 +31,7 @@ fn start(down: usize) -> (Up, Browser, [Target; 2]) {
         "channels": [{ "name": "hook", "webhook": { "url": targets[0].url() } }],
         "status_pages": [{ "name": "acme", "title": "Acme", "monitors": ["service-00=API"] }],
     });
-    let file = up.folder().join("vigilmon.yaml");
+    let file = up.directory().join("vigilmon.yaml");
     std::fs::write(&file, configuration.to_string()).unwrap();
     up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
     let browser = Browser::start();

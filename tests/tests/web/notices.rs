@@ -165,7 +165,7 @@ fn a_page_is_built_from_the_overview_and_a_notice_degrades_one_entry() {
         ));
     }
     std::fs::write(
-        up.folder().join("all.yaml"),
+        up.directory().join("all.yaml"),
         json!({"monitors": monitors}).to_string(),
     )
     .unwrap();

@@ -28,7 +28,7 @@ fn the_url_holds_the_view_and_live_updates_preserve_it() {
         monitor["regions"] = json!(["a"]);
     }
     monitors.push(monitor("shop".to_owned(), "web", &changing, "2s"));
-    let file = up.folder().join("monitors.yaml");
+    let file = up.directory().join("monitors.yaml");
     std::fs::write(&file, json!({ "monitors": monitors }).to_string()).unwrap();
     up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
     let browser = Browser::start();

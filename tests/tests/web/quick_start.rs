@@ -21,7 +21,7 @@ fn start(reader: &Reader, commands: &str, log: &str) -> Process {
     let mut server = reader
         .plan("sh")
         .args(["-ec", &script])
-        .start(&reader.folder().join(log));
+        .start(&reader.directory().join(log));
     wait::until_true("the summary is printed", WAIT_TIMEOUT, || {
         server.must_run();
         server.log().contains("In another terminal")

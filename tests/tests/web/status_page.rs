@@ -19,7 +19,7 @@ const PAGE: &str = "status_pages:
 ";
 
 fn apply(up: &Up, language: &str) {
-    let file = up.folder().join("page.yaml");
+    let file = up.directory().join("page.yaml");
     std::fs::write(&file, PAGE.replace("LANGUAGE", language)).unwrap();
     up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
 }
@@ -315,7 +315,7 @@ fn an_open_page_follows_edits_a_rename_and_its_deletion() {
     wait_for(&browser, "document.documentElement.lang == 'es'");
     for (file, width) in [("first.svg", 11), ("second.svg", 22)] {
         let svg = format!("<svg width='{width}' height='9'><circle r='4'/></svg>");
-        std::fs::write(up.folder().join(file), svg).unwrap();
+        std::fs::write(up.directory().join(file), svg).unwrap();
         edit("--logo", file);
         wait_for(
             &browser,

@@ -34,7 +34,7 @@ pub struct CheckedResponse<'a> {
     /// Whether part of the body was left unread.
     pub truncated: bool,
     /// The duration of the entire check.
-    pub took: Duration,
+    pub duration: Duration,
 }
 
 /// The result of evaluating all assertions.
@@ -50,7 +50,7 @@ pub struct Verdict {
 
 /// How much of the body is needed to evaluate a response.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Needed {
+pub enum BodyRequirement {
     /// None: a status or header assertion has already failed.
     Failed,
     /// None: the status and headers pass, and there are no other assertions.
@@ -64,7 +64,7 @@ pub enum Needed {
 /// Determines from the status and headers how much of the body to read. A body can be slow or
 /// endless, such as a radio stream.
 #[must_use]
-pub fn needed(spec: &HttpSpec, head: &CheckedResponse<'_>) -> Needed {
+pub fn needed(spec: &HttpSpec, head: &CheckedResponse<'_>) -> BodyRequirement {
     let secrets = SentSecrets::default();
     let parsed = ParsedResponse::of(head, &secrets);
     let (mut keywords, mut whole) = (false, false);
@@ -72,7 +72,7 @@ pub fn needed(spec: &HttpSpec, head: &CheckedResponse<'_>) -> Needed {
         match assertion {
             Assertion::Status(_) | Assertion::Header(_) => {
                 if assertion.evaluate(&parsed).is_some() {
-                    return Needed::Failed;
+                    return BodyRequirement::Failed;
                 }
             }
             Assertion::Contains(_) => keywords = true,
@@ -85,16 +85,16 @@ pub fn needed(spec: &HttpSpec, head: &CheckedResponse<'_>) -> Needed {
         }
     }
     match (whole, keywords) {
-        (true, _) => Needed::Whole,
-        (false, true) => Needed::Keywords,
-        (false, false) => Needed::Passed,
+        (true, _) => BodyRequirement::Whole,
+        (false, true) => BodyRequirement::Keywords,
+        (false, false) => BodyRequirement::Passed,
     }
 }
 
 /// Evaluates the monitor's assertions against a response, and masks `secrets` in the text that the
 /// verdict quotes from it.
 #[must_use]
-pub fn judge(spec: &HttpSpec, response: &CheckedResponse<'_>, secrets: &SentSecrets) -> Verdict {
+pub fn evaluate(spec: &HttpSpec, response: &CheckedResponse<'_>, secrets: &SentSecrets) -> Verdict {
     verdict(
         || assertions(spec),
         response,
@@ -105,9 +105,9 @@ pub fn judge(spec: &HttpSpec, response: &CheckedResponse<'_>, secrets: &SentSecr
 
 /// Evaluates the latency of a successful check, for check types without other assertions.
 #[must_use]
-pub fn judge_latency(options: &Options, elapsed: Duration) -> Verdict {
+pub fn evaluate_latency(options: &Options, elapsed: Duration) -> Verdict {
     let response = CheckedResponse {
-        took: elapsed,
+        duration: elapsed,
         ..CheckedResponse::default()
     };
     let limits = || latency_assertions(options.max_latency, options.degraded_latency);
@@ -262,9 +262,9 @@ impl Assertion<'_> {
                 Failure::new(ReasonCode::HttpBody, text, "found in the body")
             }),
             Self::Json(assertion) => json(assertion, parsed),
-            Self::MaxLatency(limit) => latency_violation(*limit, parsed.response.took)
+            Self::MaxLatency(limit) => latency_violation(*limit, parsed.response.duration)
                 .map(|message| Failure::new(ReasonCode::Latency, message.clone(), message)),
-            Self::DegradedLatency(thresholds) => degraded(thresholds, parsed.response.took),
+            Self::DegradedLatency(thresholds) => degraded(thresholds, parsed.response.duration),
         }
     }
 }

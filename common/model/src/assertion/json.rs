@@ -17,7 +17,7 @@ use std::fmt;
 use serde_json::Value;
 use serde_json_path::JsonPath;
 
-use super::path_guard::{self, Refused};
+use super::path_guard::{self, RejectedPath};
 use super::{InvalidPattern, Pattern};
 use crate::redact::SentSecrets;
 
@@ -106,7 +106,7 @@ pub enum InvalidJsonAssertion {
     NoOperator(String),
     /// The path was rejected before parsing.
     #[error(transparent)]
-    Refused(#[from] Refused),
+    Rejected(#[from] RejectedPath),
     /// The path is not a valid JSONPath.
     #[error("`{0}` is not a valid JSONPath: {1}")]
     Path(String, String),

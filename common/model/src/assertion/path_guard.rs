@@ -17,7 +17,7 @@ const UNIONS_MAX: usize = 8;
 const FILTERS_MAX: usize = 2;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum Refused {
+pub enum RejectedPath {
     #[error("the path is longer than {PATH_MAX} bytes")]
     TooLong,
     #[error("the path has more than {DEPTH_MAX} levels of nested brackets")]
@@ -29,9 +29,9 @@ pub enum Refused {
 }
 
 /// Checks a path's length, nesting and cost without parsing it.
-pub(super) fn check(path: &str) -> Result<(), Refused> {
+pub(super) fn check(path: &str) -> Result<(), RejectedPath> {
     if path.len() > PATH_MAX {
-        return Err(Refused::TooLong);
+        return Err(RejectedPath::TooLong);
     }
     let mut scanner = Scanner::default();
     let mut bytes = path.bytes().peekable();
@@ -46,7 +46,7 @@ pub(super) fn check(path: &str) -> Result<(), Refused> {
         }
     }
     if !scanner.open.is_empty() {
-        return Err(Refused::Unpaired);
+        return Err(RejectedPath::Unpaired);
     }
     scanner.check_cost(path)
 }
@@ -57,7 +57,7 @@ pub(super) fn compiles_patterns(path: &str) -> bool {
     callees.any(|it| it.ends_with("match") || it.ends_with("search"))
 }
 
-fn skip_string(bytes: &mut impl Iterator<Item = u8>, quote: u8) -> Result<(), Refused> {
+fn skip_string(bytes: &mut impl Iterator<Item = u8>, quote: u8) -> Result<(), RejectedPath> {
     while let Some(byte) = bytes.next() {
         if byte == b'\\' {
             bytes.next();
@@ -65,7 +65,7 @@ fn skip_string(bytes: &mut impl Iterator<Item = u8>, quote: u8) -> Result<(), Re
             return Ok(());
         }
     }
-    Err(Refused::Unpaired)
+    Err(RejectedPath::Unpaired)
 }
 
 /// Counts the constructs of a path, outside string literals.
@@ -82,12 +82,12 @@ struct Scanner {
 }
 
 impl Scanner {
-    fn scan(&mut self, byte: u8) -> Result<(), Refused> {
+    fn scan(&mut self, byte: u8) -> Result<(), RejectedPath> {
         match byte {
             b'[' | b'(' | b'{' => {
                 self.open.push(byte);
                 if self.open.len() > DEPTH_MAX {
-                    return Err(Refused::TooDeep);
+                    return Err(RejectedPath::TooDeep);
                 }
             }
             b']' | b')' | b'}' => self.close(byte)?,
@@ -106,7 +106,7 @@ impl Scanner {
         Ok(())
     }
 
-    fn close(&mut self, byte: u8) -> Result<(), Refused> {
+    fn close(&mut self, byte: u8) -> Result<(), RejectedPath> {
         let is_paired = match self.open.last() {
             Some(b'[') => byte == b']',
             Some(b'(') => byte == b')',
@@ -114,7 +114,7 @@ impl Scanner {
             _ => false,
         };
         if !is_paired {
-            return Err(Refused::Unpaired);
+            return Err(RejectedPath::Unpaired);
         }
         self.end_filters_at(self.open.len());
         self.open.pop();
@@ -125,7 +125,7 @@ impl Scanner {
         self.filter_starts.retain(|start| *start < depth);
     }
 
-    fn check_cost(&self, path: &str) -> Result<(), Refused> {
+    fn check_cost(&self, path: &str) -> Result<(), RejectedPath> {
         let regex = path.contains("match") || path.contains("search");
         let too_costly = [
             (self.descents > DESCENTS_MAX, "more than two `..` operators"),
@@ -145,7 +145,7 @@ impl Scanner {
             ),
         ];
         match too_costly.into_iter().find(|(applies, _)| *applies) {
-            Some((_, reason)) => Err(Refused::TooCostly(reason)),
+            Some((_, reason)) => Err(RejectedPath::TooCostly(reason)),
             None => Ok(()),
         }
     }

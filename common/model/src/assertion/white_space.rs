@@ -49,7 +49,7 @@ pub fn suggested(hint: &str) -> Option<String> {
 
 /// Whether a suggested JSON assertion is the replacement for `keyword`.
 #[must_use]
-pub fn stands_for(assertion: &str, keyword: &str) -> bool {
+pub fn replaces(assertion: &str, keyword: &str) -> bool {
     let demand = |(key, value): (String, Value)| format!("{} == {value}", step(&key));
     pair(keyword).is_some_and(|pair| assertion.ends_with(&demand(pair)))
 }
@@ -111,8 +111,8 @@ mod tests {
         ] {
             let found = suggested(&hint(&document, keyword, &SentSecrets::default()));
             assert_eq!(found.as_deref(), Some(assertion));
-            assert!(stands_for(assertion, keyword));
-            assert!(!stands_for(assertion, r#""state": "ok""#));
+            assert!(replaces(assertion, keyword));
+            assert!(!replaces(assertion, r#""state": "ok""#));
         }
         assert_eq!(
             suggested(&hint(&document, "all is well", &SentSecrets::default())),

@@ -6,7 +6,7 @@ use std::fmt::Display;
 ///
 /// `noun` is the singular of a regular English noun. In a phrase, the last word is inflected.
 #[must_use]
-pub fn counted<N: Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
+pub fn pluralize<N: Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
     if count == N::from(1) {
         return format!("{count} {noun}");
     }
@@ -23,16 +23,16 @@ mod tests {
 
     #[test]
     fn only_a_count_of_one_takes_the_singular() {
-        assert_eq!(counted(0, "channel"), "0 channels");
-        assert_eq!(counted(1, "channel"), "1 channel");
-        assert_eq!(counted(21_usize, "open incident"), "21 open incidents");
+        assert_eq!(pluralize(0, "channel"), "0 channels");
+        assert_eq!(pluralize(1, "channel"), "1 channel");
+        assert_eq!(pluralize(21_usize, "open incident"), "21 open incidents");
     }
 
     #[test]
     fn regular_spelling_rules_apply() {
-        assert_eq!(counted(2, "entry"), "2 entries");
-        assert_eq!(counted(2, "day"), "2 days");
-        assert_eq!(counted(2, "address"), "2 addresses");
-        assert_eq!(counted(2, "match"), "2 matches");
+        assert_eq!(pluralize(2, "entry"), "2 entries");
+        assert_eq!(pluralize(2, "day"), "2 days");
+        assert_eq!(pluralize(2, "address"), "2 addresses");
+        assert_eq!(pluralize(2, "match"), "2 matches");
     }
 }

@@ -7,10 +7,10 @@
 /// An invalid boolean.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("use true or false")]
-pub struct InvalidTruth;
+pub struct InvalidBoolean;
 
 /// Parses a boolean: the YAML 1.1 spellings, `1` or `0`, ignoring case.
-pub fn truth(text: &str) -> Result<bool, InvalidTruth> {
+pub fn parse_bool(text: &str) -> Result<bool, InvalidBoolean> {
     const WORDS: [(&str, bool); 12] = [
         ("true", true),
         ("yes", true),
@@ -29,7 +29,7 @@ pub fn truth(text: &str) -> Result<bool, InvalidTruth> {
     let word = WORDS
         .iter()
         .find(|(word, _)| word.eq_ignore_ascii_case(text));
-    word.map(|(_, truth)| *truth).ok_or(InvalidTruth)
+    word.map(|(_, value)| *value).ok_or(InvalidBoolean)
 }
 
 /// Parses an integer. Also accepts `3.0`, which templates produce from floats.
@@ -58,13 +58,13 @@ mod tests {
     #[test]
     fn template_spellings_of_booleans_are_accepted() {
         for yes in ["true", "True", "TRUE", "yes", "On", " 1 "] {
-            assert_eq!(truth(yes), Ok(true), "{yes}");
+            assert_eq!(parse_bool(yes), Ok(true), "{yes}");
         }
         for no in ["false", "False", "NO", "off", "0"] {
-            assert_eq!(truth(no), Ok(false), "{no}");
+            assert_eq!(parse_bool(no), Ok(false), "{no}");
         }
         for neither in ["", "2", "ja", "truee", "None"] {
-            assert_eq!(truth(neither), Err(InvalidTruth), "{neither}");
+            assert_eq!(parse_bool(neither), Err(InvalidBoolean), "{neither}");
         }
     }
 

@@ -41,7 +41,7 @@ pub enum InvalidText {
 impl InvalidText {
     /// The one-based line and column.
     #[must_use]
-    pub const fn place(self) -> (usize, usize) {
+    pub const fn position(self) -> (usize, usize) {
         match self {
             Self::Encoding { line, column } => (line, column),
             Self::Binary { line } => (line, 1),
@@ -123,7 +123,7 @@ pub struct Lookalike {
     /// A description, such as `a no-break space`.
     pub name: &'static str,
     /// The ASCII replacement, if there is an obvious one.
-    pub meant: Option<char>,
+    pub replacement: Option<char>,
 }
 
 impl std::fmt::Display for Lookalike {
@@ -136,7 +136,7 @@ impl Lookalike {
     /// Returns `None` for an ordinary character.
     #[must_use]
     pub fn of(character: char) -> Option<Self> {
-        let (name, meant) = match character {
+        let (name, replacement) = match character {
             '\u{a0}' | '\u{202f}' => ("a no-break space", Some(' ')),
             '\u{1680}' | '\u{2000}'..='\u{200a}' | '\u{205f}' | '\u{3000}' => {
                 ("a non-standard space", Some(' '))
@@ -167,7 +167,7 @@ impl Lookalike {
         Some(Self {
             character,
             name,
-            meant,
+            replacement,
         })
     }
 
@@ -181,11 +181,12 @@ impl Lookalike {
     /// The first invisible lookalike. Visible ones may be intentional, and so may a joiner after a
     /// non-ASCII character, which some scripts require.
     #[must_use]
-    pub fn first_unseen(text: &str) -> Option<(usize, Self)> {
+    pub fn first_invisible(text: &str) -> Option<(usize, Self)> {
         let mut before = ' ';
         for (at, c) in text.chars().enumerate() {
             let joins = matches!(c, '\u{200c}' | '\u{200d}') && !before.is_ascii();
-            let is_invisible = |lookalike: &Self| lookalike.meant.is_none_or(char::is_whitespace);
+            let is_invisible =
+                |lookalike: &Self| lookalike.replacement.is_none_or(char::is_whitespace);
             if let Some(found) = Self::of(c).filter(is_invisible).filter(|_| !joins) {
                 return Some((at, found));
             }
@@ -196,10 +197,10 @@ impl Lookalike {
 
     #[must_use]
     pub fn remedy(self) -> String {
-        match self.meant {
+        match self.replacement {
             Some(' ') => "replace it with a regular space".to_owned(),
             Some('\n') => "replace it with a regular line break".to_owned(),
-            Some(meant) => format!("replace it with `{meant}`"),
+            Some(replacement) => format!("replace it with `{replacement}`"),
             None => "remove it".to_owned(),
         }
     }
@@ -208,7 +209,7 @@ impl Lookalike {
 /// Whether a character is a likely copy-and-paste artifact: whitespace, a quote, or a control or
 /// invisible character.
 #[must_use]
-pub fn is_pasted(c: char) -> bool {
+pub fn is_paste_artifact(c: char) -> bool {
     const QUOTES: &str = "\"'`´‘’“”„«»";
     const INVISIBLE: &str = "\u{200b}\u{200e}\u{200f}\u{2060}\u{feff}\u{fffd}";
     c.is_whitespace() || c.is_control() || QUOTES.contains(c) || INVISIBLE.contains(c)
@@ -313,7 +314,7 @@ mod tests {
     #[test]
     fn a_legacy_encoding_is_reported_with_its_position() {
         let error = decode(b"a: 1\nname: \xc3\xb6 St\xf6rung\n").unwrap_err();
-        assert_eq!(error.place(), (2, 11));
+        assert_eq!(error.position(), (2, 11));
         let message = error.to_string();
         assert!(message.contains("Windows-1252"), "{message}");
         assert!(message.contains("save it as UTF-8"), "{message}");
@@ -385,7 +386,7 @@ mod tests {
 
     #[test]
     fn visible_lookalikes_and_script_joiners_are_allowed() {
-        let place = |text| Lookalike::first_unseen(text).map(|(at, _)| at);
+        let place = |text| Lookalike::first_invisible(text).map(|(at, _)| at);
         assert_eq!(place("https://example.org/wiki/1914–1918_“x”"), None);
         assert_eq!(place("می\u{200c}خواهم"), None);
         assert_eq!(place("https://example.org/a\u{200b}"), Some(21));

@@ -20,7 +20,7 @@ pub struct CheckHash(pub u64);
 impl MonitorSpec {
     /// The check hash.
     #[must_use]
-    pub fn meaning(&self) -> CheckHash {
+    pub fn check_hash(&self) -> CheckHash {
         CheckHash(identity::h(&self.check_hash_input()))
     }
 

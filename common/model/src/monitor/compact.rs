@@ -115,7 +115,7 @@ impl From<&Monitor> for CompactMonitor {
                 labels: LABELS.intern(Cow::Borrowed(&spec.labels)),
                 annotations: spec.annotations.clone(),
                 settings: SETTINGS.intern(Cow::Owned(settings)),
-                check_hash: spec.meaning(),
+                check_hash: spec.check_hash(),
             },
             paused: monitor.paused,
             created_at: monitor.created_at,
@@ -174,7 +174,7 @@ impl CompactSpec {
 
     /// The check hash.
     #[must_use]
-    pub const fn meaning(&self) -> CheckHash {
+    pub const fn check_hash(&self) -> CheckHash {
         self.check_hash
     }
 

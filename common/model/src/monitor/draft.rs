@@ -90,7 +90,7 @@ pub struct MonitorDraft {
 /// The validation context: the objects that a draft may refer to. A `None` field skips that
 /// validation, as on an agent or for a stored record.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Known<'a> {
+pub struct ValidationContext<'a> {
     /// The regions that exist; a draft without regions gets them all.
     pub regions: Option<&'a [Region]>,
     /// The channels that exist.
@@ -110,7 +110,7 @@ impl MonitorDraft {
     ///
     /// # Errors
     /// Every field that is malformed, out of range, or refers to a missing object.
-    pub fn check(&self, known: &Known<'_>) -> Result<MonitorSpec, Problems> {
+    pub fn check(&self, known: &ValidationContext<'_>) -> Result<MonitorSpec, Problems> {
         let mut problems = Problems::none();
         let name = common::name(self.name.as_ref(), "a monitor", &mut problems);
         let kind = self.check_kind(known, &mut problems);
@@ -163,7 +163,7 @@ impl MonitorDraft {
     ///
     /// # Errors
     /// Those of [`Self::check`], and the regions of a script check that are missing or not allowed.
-    pub fn check_to_save(&self, known: &Known<'_>) -> Result<MonitorSpec, Problems> {
+    pub fn check_to_save(&self, known: &ValidationContext<'_>) -> Result<MonitorSpec, Problems> {
         let checked = self.check(known);
         let (message, remedy) = match (&self.kind, &self.regions) {
             (Some(KindDraft::Script(_)), None) => (
@@ -195,7 +195,7 @@ impl MonitorDraft {
         }
     }
 
-    fn check_kind(&self, known: &Known<'_>, problems: &mut Problems) -> Option<Kind> {
+    fn check_kind(&self, known: &ValidationContext<'_>, problems: &mut Problems) -> Option<Kind> {
         let Some(kind) = &self.kind else {
             problems.add(
                 "http",
@@ -208,13 +208,13 @@ impl MonitorDraft {
         let checked = address::check(kind)
             .and_then(|()| query::check(kind))
             .and_then(|()| kind.check(known.addresses));
-        let checked = checked.map_err(|nested| problems.extend_below(kind.as_str(), nested));
+        let checked = checked.map_err(|nested| problems.extend_with_prefix(kind.as_str(), nested));
         let checked = checked.ok()?;
         if let Err(nested) = request::check(&checked) {
-            problems.extend_below(kind.as_str(), nested);
+            problems.extend_with_prefix(kind.as_str(), nested);
         }
         let client = checked
-            .own_certificates()
+            .custom_certificates()
             .and_then(|own| own.client.as_ref());
         if let Some((check, client)) = known.client_certificates.zip(client)
             && let Err(message) = check(client)
@@ -229,7 +229,7 @@ impl MonitorDraft {
         Some(checked)
     }
 
-    fn check_regions(&self, known: &Known<'_>, problems: &mut Problems) -> Vec<Region> {
+    fn check_regions(&self, known: &ValidationContext<'_>, problems: &mut Problems) -> Vec<Region> {
         let Some(input) = &self.regions else {
             let all = known.regions.unwrap_or_default().to_vec();
             if all.is_empty() {

@@ -57,7 +57,7 @@ pub fn runbook_field(annotations: &Annotations) -> Field {
 mod tests {
     use super::*;
     use crate::difference::difference;
-    use crate::monitor::{HttpDraft, Known, MonitorDraft};
+    use crate::monitor::{HttpDraft, MonitorDraft, ValidationContext};
 
     fn spec(bearer: &str, every: u64) -> MonitorSpec {
         let draft = MonitorDraft {
@@ -74,7 +74,7 @@ mod tests {
             regions: Some(vec!["us-east".to_owned()]),
             ..MonitorDraft::default()
         };
-        draft.check(&Known::default()).unwrap()
+        draft.check(&ValidationContext::default()).unwrap()
     }
 
     #[test]
@@ -105,9 +105,10 @@ mod tests {
                 regions: Some(vec!["us-east".to_owned()]),
                 ..MonitorDraft::default()
             };
-            fields(&draft.check(&Known::default()).unwrap(), &|id| {
-                id.to_string()
-            })
+            fields(
+                &draft.check(&ValidationContext::default()).unwrap(),
+                &|id| id.to_string(),
+            )
         };
         let before = of("a", "a", "hunter1", "hunter1");
         for (after, expected) in [

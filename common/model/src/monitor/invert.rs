@@ -188,7 +188,9 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::monitor::{CAPABILITIES, Known, MonitorDraft, MonitorSpec, OptionsDraft, TcpDraft};
+    use crate::monitor::{
+        CAPABILITIES, MonitorDraft, MonitorSpec, OptionsDraft, TcpDraft, ValidationContext,
+    };
     use crate::outcome::OutcomeKind;
 
     fn monitor(invert: bool) -> MonitorSpec {
@@ -208,7 +210,7 @@ mod tests {
             regions: Some(vec!["us-east".to_owned()]),
             ..MonitorDraft::default()
         };
-        draft.check(&Known::default()).unwrap()
+        draft.check(&ValidationContext::default()).unwrap()
     }
 
     #[test]
@@ -284,7 +286,7 @@ mod tests {
 
     #[test]
     fn inverting_changes_the_check_hash_and_needs_a_newer_agent() {
-        assert_ne!(monitor(true).meaning(), monitor(false).meaning());
+        assert_ne!(monitor(true).check_hash(), monitor(false).check_hash());
         let current: Vec<String> = CAPABILITIES.iter().map(ToString::to_string).collect();
         let older = ["tcp".to_owned()];
         let missing = |invert, has| missing_capability(&monitor(invert).kind, invert, false, has);

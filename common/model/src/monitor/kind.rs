@@ -43,7 +43,7 @@ pub(super) mod web_url;
 mod ws;
 
 pub use address::HostPort;
-pub use certificates::{ClientCertificate, OwnCertificates, OwnCertificatesDraft};
+pub use certificates::{ClientCertificate, CustomCertificates, CustomCertificatesDraft};
 pub use dns::{DnsDraft, DnsSpec};
 pub use domain::{DomainDraft, DomainSpec};
 pub use escaped::Escaped;
@@ -211,7 +211,7 @@ pub trait Check {
     fn target(&self) -> String;
 
     /// The required agent capabilities, excluding those of the first release.
-    fn needs(&self) -> Vec<&'static str>;
+    fn required_capabilities(&self) -> Vec<&'static str>;
 
     /// The latency thresholds for a Degraded outcome.
     fn degraded_latency(&self) -> Option<DegradedLatency>;
@@ -225,7 +225,7 @@ pub trait Check {
     }
 
     /// The custom CA and client certificates. `None` if the check never uses TLS.
-    fn own_certificates(&self) -> Option<&OwnCertificates>;
+    fn custom_certificates(&self) -> Option<&CustomCertificates>;
 
     /// Writes the request and assertions to the check hash input. Type-specific tags start at 16,
     /// and those of shared options at 100. Unset fields write nothing.
@@ -264,7 +264,7 @@ impl Kind {
 
     #[must_use]
     pub fn has_custom_resolver(&self) -> bool {
-        self.needs().contains(&resolver::CAPABILITY)
+        self.required_capabilities().contains(&resolver::CAPABILITY)
     }
 
     #[expect(
@@ -295,14 +295,14 @@ impl Kind {
                 .any(|known| known.as_ref() == capability)
         };
         let restriction = public_only.then_some(PUBLIC_ONLY);
-        let mut needs = restriction.into_iter().chain(self.needs());
-        needs.find(|capability| !is_known(capability))
+        let mut required_capabilities = restriction.into_iter().chain(self.required_capabilities());
+        required_capabilities.find(|capability| !is_known(capability))
     }
 }
 
 /// Why a region whose agents lack this capability abstains, and what to do about it.
 #[must_use]
-pub fn lacking(capability: &str) -> String {
+pub fn missing_capability_reason(capability: &str) -> String {
     match capability {
         ping::CAPABILITY => "the agents in this region cannot send ICMP pings; allow pings with \
              net.ipv4.ping_group_range or CAP_NET_RAW and restart the agents, or upgrade them if \

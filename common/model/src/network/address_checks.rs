@@ -46,15 +46,15 @@ pub struct ServerAttempts {
 
 /// What fails. Reports prefer the first kind.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-enum Culprit {
+enum FailureScope {
     Address(IpAddr),
     Family { is_ipv6: bool },
 }
 
-const IPV6: Culprit = Culprit::Family { is_ipv6: true };
+const IPV6: FailureScope = FailureScope::Family { is_ipv6: true };
 
 /// A culprit with its hostname and port.
-type Key = (Culprit, String, u16);
+type Key = (FailureScope, String, u16);
 
 impl ServerAttempts {
     /// The failures with their descriptions.
@@ -68,14 +68,14 @@ impl ServerAttempts {
                 let mut family = all.iter().filter(|(it, _)| it.is_ipv6() == is_ipv6);
                 let is_family_unreachable =
                     family.all(|(_, it)| matches!(it, Attempt::Unreachable(_)));
-                let (culprit, cause) = match attempt {
-                    Attempt::HandshakeFailed(cause) => (Culprit::Address(ip), cause.clone()),
+                let (failure_scope, cause) = match attempt {
+                    Attempt::HandshakeFailed(cause) => (FailureScope::Address(ip), cause.clone()),
                     Attempt::Unreachable(cause) if is_family_unreachable => {
                         let (failing, working) = if is_ipv6 { (6, 4) } else { (4, 6) };
                         let cause = format!(
                             "{cause}; if IPv{failing} is not meant to work, set --ip {working}"
                         );
-                        (Culprit::Family { is_ipv6 }, cause)
+                        (FailureScope::Family { is_ipv6 }, cause)
                     }
                     Attempt::Passed(_) | Attempt::Unreachable(_) | Attempt::Inconclusive => {
                         return None;
@@ -86,7 +86,7 @@ impl ServerAttempts {
                     _ => address.to_string(),
                 };
                 Some((
-                    (culprit, host.clone(), address.port()),
+                    (failure_scope, host.clone(), address.port()),
                     format!("{host} at {place} fails: {cause}"),
                 ))
             })

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::duration;
-use crate::plural::counted;
+use crate::plural::pluralize;
 use crate::problem::Problems;
 use crate::text::truncate_after;
 use crate::time::Time;
@@ -205,8 +205,8 @@ pub fn days_left(not_after: Time, now: Time) -> u64 {
 pub fn time_left(not_after: Time, now: Time) -> Option<String> {
     match days_left(not_after, now) {
         0 => None,
-        days @ 1..YEARS_FROM_DAYS => Some(counted(days, "day")),
-        days => Some(counted(days * 400 / DAYS_IN_400_YEARS, "year")),
+        days @ 1..YEARS_FROM_DAYS => Some(pluralize(days, "day")),
+        days => Some(pluralize(days * 400 / DAYS_IN_400_YEARS, "year")),
     }
 }
 
@@ -266,7 +266,7 @@ impl ExpiryWarnings {
     /// The configured thresholds, longest first. Empty for the defaults, and a single zero if
     /// disabled.
     #[must_use]
-    pub fn given(&self) -> Vec<Duration> {
+    pub fn configured(&self) -> Vec<Duration> {
         match self.0.as_deref() {
             None => Vec::new(),
             Some([]) => vec![Duration::ZERO],
@@ -388,9 +388,12 @@ mod tests {
             warning_schedule(&with_thresholds(&[3, 60]), 90),
             [(60, 60.0), (3, 3.0), (0, 0.0)]
         );
-        assert_eq!(with_thresholds(&[3, 60, 3]).given(), [DAY * 60, DAY * 3]);
+        assert_eq!(
+            with_thresholds(&[3, 60, 3]).configured(),
+            [DAY * 60, DAY * 3]
+        );
         assert!(warning_schedule(&with_thresholds(&[0]), 90).is_empty());
-        assert_eq!(with_thresholds(&[0]).given(), [Duration::ZERO]);
+        assert_eq!(with_thresholds(&[0]).configured(), [Duration::ZERO]);
         assert_eq!(with_thresholds(&[]), ExpiryWarnings::default());
     }
 

@@ -68,7 +68,7 @@ pub fn parse(text: &str, field: &str, problems: &mut Problems) -> Option<Url> {
 /// Warnings about a URL that may produce broken links. They are not errors, because the first
 /// release accepted such URLs.
 #[must_use]
-pub fn doubts(url: &Url) -> Problems {
+pub fn url_warnings(url: &Url) -> Problems {
     const FIELD: &str = "public_url";
     let mut warnings = Problems::none();
     if !url.username().is_empty() || url.password().is_some() {
@@ -267,17 +267,18 @@ mod tests {
             (&long, "longer than"),
         ] {
             let url = Url::parse(&read(input).unwrap()).unwrap();
-            let doubts = doubts(&url).to_string();
-            assert!(doubts.contains(why), "{input}: {doubts}");
+            let url_warnings = url_warnings(&url).to_string();
+            assert!(url_warnings.contains(why), "{input}: {url_warnings}");
         }
-        assert!(doubts(&Url::parse("https://h/a/../status/").unwrap()).is_empty());
+        assert!(url_warnings(&Url::parse("https://h/a/../status/").unwrap()).is_empty());
     }
 
     #[test]
     fn all_problems_are_reported_without_the_password() {
-        let doubts = doubts(&Url::parse("https://ana:hunter2@h/a%20b?c#d").unwrap()).to_string();
-        assert_eq!(doubts.lines().count(), 3, "{doubts}");
-        assert!(!doubts.contains("hunter2"), "{doubts}");
+        let url_warnings =
+            url_warnings(&Url::parse("https://ana:hunter2@h/a%20b?c#d").unwrap()).to_string();
+        assert_eq!(url_warnings.lines().count(), 3, "{url_warnings}");
+        assert!(!url_warnings.contains("hunter2"), "{url_warnings}");
         assert!(!read("ana:hunter2@h").unwrap_err().contains("hunter2"));
     }
 

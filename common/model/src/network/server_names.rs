@@ -12,7 +12,7 @@ use url::Host;
 /// message.
 pub const NAMES_MAX: usize = 100;
 /// The maximum number of configured names. The rest is reserved for discovered ones.
-pub const GIVEN_MAX: usize = 50;
+pub const CONFIGURED_MAX: usize = 50;
 /// Longest name, and longest label in it (RFC 1035).
 const NAME_LEN_MAX: usize = 253;
 const LABEL_LEN_MAX: usize = 63;
@@ -111,9 +111,9 @@ pub fn is_host_name(name: &str) -> bool {
 
 /// The candidate names and addresses of a coordinator.
 #[derive(Clone, Debug, Default)]
-pub struct Known {
+pub struct NameCandidates {
     /// The names that the operator configured.
-    pub given: Vec<String>,
+    pub configured: Vec<String>,
     /// The host of the public URL.
     pub public_host: Option<String>,
     /// This machine's host names.
@@ -134,7 +134,7 @@ pub struct ServerNames {
 /// Chooses the names for a certificate. Above the limit, link-local addresses are omitted first,
 /// then other addresses.
 #[must_use]
-pub fn choose(known: &Known) -> ServerNames {
+pub fn choose(known: &NameCandidates) -> ServerNames {
     let is_of_link = |address: &IpAddr| match address {
         IpAddr::V4(address) => address.is_link_local(),
         IpAddr::V6(address) => address.is_unicast_link_local(),
@@ -144,7 +144,7 @@ pub fn choose(known: &Known) -> ServerNames {
     let loopback = ["localhost", "127.0.0.1", "::1"].map(str::to_owned);
     let all = loopback
         .into_iter()
-        .chain(known.given.iter().cloned())
+        .chain(known.configured.iter().cloned())
         .chain(known.public_host.clone())
         .chain(known.host_names.iter().cloned())
         .chain(addresses.iter().map(IpAddr::to_string));
@@ -229,17 +229,17 @@ mod tests {
         }
     }
 
-    fn known(addresses: impl IntoIterator<Item = String>) -> Known {
-        Known {
+    fn known(addresses: impl IntoIterator<Item = String>) -> NameCandidates {
+        NameCandidates {
             addresses: addresses.into_iter().map(|a| a.parse().unwrap()).collect(),
-            ..Known::default()
+            ..NameCandidates::default()
         }
     }
 
     #[test]
     fn every_name_appears_once_regardless_of_discovery_order() {
         let mut known = known(["10.0.0.5", "127.0.0.1", "fe80::1"].map(str::to_owned));
-        known.given = vec!["Mon.example.org".to_owned(), "10.0.0.5".to_owned()];
+        known.configured = vec!["Mon.example.org".to_owned(), "10.0.0.5".to_owned()];
         known.public_host = Some("mon.example.org".to_owned());
         known.host_names = vec!["mon".to_owned(), "not a name".to_owned()];
         let chosen = choose(&known);
@@ -264,10 +264,17 @@ mod tests {
     fn configured_names_are_kept_above_the_limit() {
         let links = (0..90).map(|n| format!("fe80::{n:x}:1"));
         let mut known = known(links.chain((0..60).map(|n| format!("172.17.{n}.1"))));
-        known.given = (0..GIVEN_MAX).map(|n| format!("n{n}.example")).collect();
+        known.configured = (0..CONFIGURED_MAX)
+            .map(|n| format!("n{n}.example"))
+            .collect();
         let chosen = choose(&known);
         assert_eq!((chosen.names.len(), chosen.left_out), (NAMES_MAX, 103));
-        assert!(known.given.iter().all(|name| chosen.names.contains(name)));
+        assert!(
+            known
+                .configured
+                .iter()
+                .all(|name| chosen.names.contains(name))
+        );
         assert!(!chosen.names.iter().any(|name| name.starts_with("fe80")));
     }
 

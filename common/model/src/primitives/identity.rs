@@ -301,7 +301,7 @@ pub fn nonce(monitor: MonitorId, now: Time, counter: u64) -> u64 {
 
 /// The subject of an outbox entry.
 #[derive(Clone, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum RowSubject {
+pub enum OutboxEntrySubject {
     /// An incident's transition.
     Incident(IncidentId),
     Warning(WarningId),
@@ -334,24 +334,24 @@ pub enum Purpose {
 #[must_use]
 pub fn notification_key(
     epoch: Epoch,
-    subject: &RowSubject,
+    subject: &OutboxEntrySubject,
     seq: u32,
     channel: ChannelId,
     purpose: Purpose,
     n: u32,
 ) -> String {
     let hash = match subject {
-        RowSubject::Incident(id) => Hash::of("notification")
+        OutboxEntrySubject::Incident(id) => Hash::of("notification")
             .text("incident")
             .bytes(epoch.as_bytes())
             .bytes(id.as_bytes()),
-        RowSubject::Warning(id) => Hash::of("notification")
+        OutboxEntrySubject::Warning(id) => Hash::of("notification")
             .text("warning")
             .bytes(epoch.as_bytes())
             .bytes(id.as_bytes()),
-        RowSubject::Test(text) => Hash::of("notification").text("test").text(text),
-        RowSubject::Report(text) => Hash::of("notification").text("report").text(text),
-        RowSubject::Shift(text) => Hash::of("notification").text("shift").text(text),
+        OutboxEntrySubject::Test(text) => Hash::of("notification").text("test").text(text),
+        OutboxEntrySubject::Report(text) => Hash::of("notification").text("report").text(text),
+        OutboxEntrySubject::Shift(text) => Hash::of("notification").text("shift").text(text),
     };
     let hash = hash.number(u64::from(seq)).bytes(channel.as_bytes());
     let hash = match purpose {

@@ -70,7 +70,7 @@ impl Problems {
     }
 
     /// Appends `other`, nesting its field names under `prefix`.
-    pub fn extend_below(&mut self, prefix: &str, other: Self) {
+    pub fn extend_with_prefix(&mut self, prefix: &str, other: Self) {
         self.list.extend(other.list.into_iter().map(|p| Problem {
             field: format!("{prefix}.{}", p.field),
             ..p
@@ -120,7 +120,7 @@ impl From<Problem> for Problems {
 /// A value that is not one of the allowed keywords.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("invalid value `{value}` (expected {allowed})")]
-pub struct InvalidWord {
+pub struct InvalidKeyword {
     pub value: String,
     pub allowed: &'static str,
 }

@@ -273,7 +273,7 @@ crate::keyword_enum! {
         /// A clock is off.
         ClockOff = "clock_off";
         /// Pings were due during coordinator downtime.
-        OwnDowntime = "own_downtime";
+        CoordinatorDowntime = "own_downtime";
         /// A share of the checks keeps failing. Never the reason of an outcome, because older
         /// versions reject unknown codes there.
         Intermittent = "intermittent";

@@ -17,7 +17,7 @@ pub enum Run {
     /// A scheduled check, identified by its scheduled time.
     Slot(Time),
     /// An on-demand check that a `CheckNow` requested.
-    Asked {
+    OnDemand {
         /// The nonce of the `CheckNow`.
         nonce: u64,
         /// The zero-based index within the request.
@@ -71,7 +71,7 @@ pub struct StepResult {
     /// The HTTP status of the step's final response.
     pub status_code: Option<u16>,
     /// The duration of the step, including redirects.
-    pub took: Option<Duration>,
+    pub duration: Option<Duration>,
 }
 
 impl StepResult {
@@ -97,11 +97,11 @@ pub struct CheckResult {
     pub agent: AgentId,
     pub run: Run,
     /// The check hash of the configuration that was used.
-    pub meaning: CheckHash,
+    pub check_hash: CheckHash,
     /// The start time. The coordinator converts it to its own clock on receipt.
     pub started: Time,
     /// The total duration.
-    pub took: Duration,
+    pub duration: Duration,
     /// The delay between the scheduled time and the start.
     pub lateness: Duration,
     pub outcome: Outcome,

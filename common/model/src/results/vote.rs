@@ -15,13 +15,13 @@ pub const ABSENCE_MIN: Duration = Duration::from_mins(10);
 pub struct SummaryEntry {
     pub monitor: MonitorId,
     /// The check hash of the newest conclusive result.
-    pub meaning: CheckHash,
+    pub check_hash: CheckHash,
     /// The newest conclusive result.
     pub outcome: Outcome,
     /// How long ago that result's check started.
     pub age: Duration,
     /// The length of the current streak of Down, or of non-Down, results.
-    pub run_length: u32,
+    pub streak_length: u32,
     /// How long ago the streak started.
     pub run_age: Duration,
     /// How long ago the last result before the streak started.

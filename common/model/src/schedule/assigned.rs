@@ -115,12 +115,12 @@ impl Entry {
         let check = self.assignment.check();
         DueRun {
             monitor: self.assignment.monitor(),
-            meaning: self.assignment.check_hash(),
+            check_hash: self.assignment.check_hash(),
             run: Run::Slot(self.slot),
             timeout: check.timeout,
             check,
             lateness,
-            answer_only: false,
+            result_only: false,
         }
     }
 }

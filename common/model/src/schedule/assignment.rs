@@ -37,7 +37,7 @@ impl CheckSpec {
 pub struct Assignment {
     pub monitor: MonitorId,
     /// The check hash, which is copied into results.
-    pub meaning: CheckHash,
+    pub check_hash: CheckHash,
     /// The hash that the coordinator included in the digest. Agents never recompute it, because a
     /// newer coordinator may hash fields that they do not know.
     pub spec_hash: u64,

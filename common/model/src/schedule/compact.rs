@@ -99,7 +99,7 @@ impl From<Assignment> for CompactAssignment {
         };
         Self(Arc::new(Fields {
             monitor: assignment.monitor,
-            check_hash: assignment.meaning,
+            check_hash: assignment.check_hash,
             spec_hash: assignment.spec_hash,
             interval: assignment.interval,
             place: assignment.place,
@@ -113,7 +113,7 @@ impl From<CompactAssignment> for Assignment {
     fn from(compact: CompactAssignment) -> Self {
         Self {
             monitor: compact.monitor(),
-            meaning: compact.check_hash(),
+            check_hash: compact.check_hash(),
             spec_hash: compact.spec_hash(),
             interval: compact.interval(),
             place: compact.place(),
@@ -146,7 +146,7 @@ mod tests {
         }));
         let compact = CompactAssignment::from(Assignment {
             monitor: MonitorId::from_bytes([1; 16]),
-            meaning: CheckHash(2),
+            check_hash: CheckHash(2),
             spec_hash: 3,
             interval: Duration::from_secs(30),
             place: Place::ALONE,
@@ -167,7 +167,7 @@ mod tests {
             let url = format!("https://example.org/{n}").parse().unwrap();
             Assignment {
                 monitor: MonitorId::from_bytes([n; 16]),
-                meaning: CheckHash(2),
+                check_hash: CheckHash(2),
                 spec_hash: 3,
                 interval: Duration::from_secs(30),
                 place: Place::new(1, 3, 0, 2).unwrap(),

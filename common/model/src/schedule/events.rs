@@ -32,7 +32,7 @@ pub enum Input {
     /// Monitors that are no longer assigned.
     Unassign(Vec<MonitorId>),
     /// An on-demand check request.
-    Ask(CheckRequest),
+    Request(CheckRequest),
     /// A run that was started has ended.
     Finished(Ticket),
     /// Time has passed.
@@ -55,7 +55,7 @@ pub struct CheckRequest {
     pub timeout: Option<Duration>,
     /// Whether the results are only returned to a waiting caller, and neither stored nor counted as
     /// votes.
-    pub answer_only: bool,
+    pub result_only: bool,
 }
 
 /// The target of an on-demand check.
@@ -81,16 +81,16 @@ pub enum Effect {
         count: u64,
     },
     /// An on-demand request was rejected.
-    Refused {
+    Rejected {
         nonce: u64,
         /// Whether a caller is waiting for the result.
-        answer_only: bool,
-        refusal: Refusal,
+        result_only: bool,
+        rejection: Rejection,
     },
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum Refusal {
+pub enum Rejection {
     #[error("the monitor is not assigned to this agent")]
     NotAssigned,
     #[error("too many checks were requested at the same time")]
@@ -103,7 +103,7 @@ pub struct DueRun {
     /// [`NO_MONITOR`] for an inline check.
     pub monitor: MonitorId,
     /// The check hash.
-    pub meaning: CheckHash,
+    pub check_hash: CheckHash,
     pub run: Run,
     pub check: Arc<CheckSpec>,
     /// The timeout of the entire check.
@@ -112,7 +112,7 @@ pub struct DueRun {
     pub lateness: Duration,
     /// Whether the result is only returned to a waiting caller, and neither stored nor counted as a
     /// vote.
-    pub answer_only: bool,
+    pub result_only: bool,
 }
 
 /// Represents the concurrency permit of a running check.

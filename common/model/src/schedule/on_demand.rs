@@ -9,8 +9,8 @@ use std::time::Duration;
 use super::assigned::{HEAD_START, destination};
 use super::assignment::CheckSpec;
 use super::concurrency::{Class, Permit};
-use super::events::{CheckRequest, DueRun, Effect, NO_MONITOR, Now, Refusal, Target, Ticket};
-use super::scheduler::{ASKS_MAX, ASKS_PER_MONITOR, Scheduler};
+use super::events::{CheckRequest, DueRun, Effect, NO_MONITOR, Now, Rejection, Target, Ticket};
+use super::scheduler::{REQUESTS_MAX, REQUESTS_PER_MONITOR, Scheduler};
 use super::timers::RunRef;
 use crate::id::MonitorId;
 use crate::monitor::CheckHash;
@@ -41,15 +41,15 @@ impl RequestState {
     fn due_run(&self, target: ResolvedTarget, lateness: Duration) -> DueRun {
         DueRun {
             monitor: target.monitor,
-            meaning: target.check_hash,
-            run: Run::Asked {
+            check_hash: target.check_hash,
+            run: Run::OnDemand {
                 nonce: self.request.nonce,
                 n: self.run_index,
             },
             timeout: self.request.timeout.unwrap_or(target.check.timeout),
             check: target.check,
             lateness,
-            answer_only: self.request.answer_only,
+            result_only: self.request.result_only,
         }
     }
 }
@@ -63,15 +63,15 @@ impl Scheduler {
     ) {
         let rejection = match &request.target {
             Target::Assigned(monitor) if self.assigned.find(*monitor).is_none() => {
-                Some(Refusal::NotAssigned)
+                Some(Rejection::NotAssigned)
             }
             Target::Assigned(_) | Target::Inline(_) => self.check_request_limit(&request),
         };
         if let Some(rejection) = rejection {
-            effects.push(Effect::Refused {
+            effects.push(Effect::Rejected {
                 nonce: request.nonce,
-                answer_only: request.answer_only,
-                refusal: rejection,
+                result_only: request.result_only,
+                rejection,
             });
             return;
         }
@@ -91,15 +91,15 @@ impl Scheduler {
         self.arm_request(index, due);
     }
 
-    fn check_request_limit(&self, request: &CheckRequest) -> Option<Refusal> {
+    fn check_request_limit(&self, request: &CheckRequest) -> Option<Rejection> {
         let limit = match request.target {
-            Target::Assigned(_) => ASKS_PER_MONITOR,
-            Target::Inline(_) => ASKS_MAX,
+            Target::Assigned(_) => REQUESTS_PER_MONITOR,
+            Target::Inline(_) => REQUESTS_MAX,
         };
         let (monitor, nonce) = key(request);
         let monitor_requests = self.nonces.range((monitor, 0)..=(monitor, u64::MAX));
         let others = monitor_requests.filter(|(_, other)| *other != nonce);
-        (others.count() >= limit).then_some(Refusal::TooMany)
+        (others.count() >= limit).then_some(Rejection::TooMany)
     }
 
     /// Returns `None` if the monitor is no longer assigned.
@@ -144,7 +144,7 @@ impl Scheduler {
         }
         let permit = Permit {
             destination: destination(target.project, &target.check),
-            class: match state.request.answer_only {
+            class: match state.request.result_only {
                 true => Class::Manual,
                 false => Class::Confirmation,
             },

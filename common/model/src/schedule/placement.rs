@@ -31,7 +31,7 @@ impl Placement {
         Some(Self {
             place: place(&monitor.spec.regions, region, replica, replicas)?,
             monitor: Arc::clone(monitor),
-            check_hash: monitor.spec.meaning(),
+            check_hash: monitor.spec.check_hash(),
             public_only,
         })
     }
@@ -63,7 +63,7 @@ impl Placement {
         let (monitor, spec) = (&self.monitor, &self.monitor.spec);
         Assignment {
             monitor: monitor.id,
-            meaning: self.check_hash,
+            check_hash: self.check_hash,
             spec_hash: self.spec_hash(),
             interval: spec.interval,
             place: self.place,

@@ -15,11 +15,11 @@ use crate::outcome::{Reason, ReasonCode};
 use crate::time::Time;
 
 /// Maximum number of concurrent requests for checks that belong to no assigned monitor.
-pub(super) const ASKS_MAX: usize = 1024;
+pub(super) const REQUESTS_MAX: usize = 1024;
 /// Maximum number of concurrent requests for one monitor, which limits how many of its checks
 /// overlap: a confirmation round, a manual check, and two verifications for its dependencies. A
 /// verification can start while slower agents still run the previous one.
-pub const ASKS_PER_MONITOR: usize = 4;
+pub const REQUESTS_PER_MONITOR: usize = 4;
 
 /// How long the capacity stays reduced after the agent ran out of file descriptors.
 const REDUCED_FOR: Duration = Duration::from_secs(60);
@@ -79,7 +79,7 @@ impl Scheduler {
         match input {
             Input::Assign(list) => self.assign(list, now),
             Input::Unassign(list) => self.unassign(&list),
-            Input::Ask(request) => self.add_request(request, now, effects),
+            Input::Request(request) => self.add_request(request, now, effects),
             Input::Finished(ticket) => self.finished(ticket, now, effects),
             Input::Tick => {}
         }

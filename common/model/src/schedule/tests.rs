@@ -57,7 +57,7 @@ pub(super) fn on_host(n: u16, interval: Duration, host: &str) -> Assignment {
     Assignment {
         project: 0,
         monitor: id(n),
-        meaning: CheckHash(1),
+        check_hash: CheckHash(1),
         spec_hash: 0,
         interval,
         place: Place::ALONE,
@@ -77,7 +77,7 @@ pub(super) struct Started {
     pub(super) at: Duration,
     pub(super) wall: Time,
     pub(super) lateness: Duration,
-    pub(super) meaning: CheckHash,
+    pub(super) check_hash: CheckHash,
 }
 
 pub(super) struct World {
@@ -90,7 +90,7 @@ pub(super) struct World {
     pub(super) starts: Vec<Started>,
     pub(super) overloaded: Vec<DueRun>,
     pub(super) missed: Vec<(MonitorId, Time, Time, u64)>,
-    pub(super) rejected: Vec<(u64, Refusal)>,
+    pub(super) rejected: Vec<(u64, Rejection)>,
     pub(super) peak: usize,
     /// The highest number of concurrent checks of one monitor.
     pub(super) overlap: usize,
@@ -136,7 +136,9 @@ impl World {
                     last,
                     count,
                 } => self.missed.push((monitor, first, last, count)),
-                Effect::Refused { nonce, refusal, .. } => self.rejected.push((nonce, refusal)),
+                Effect::Rejected {
+                    nonce, rejection, ..
+                } => self.rejected.push((nonce, rejection)),
             }
         }
     }
@@ -162,7 +164,7 @@ impl World {
             at: self.now.monotonic,
             wall: self.now.wall,
             lateness: run.lateness,
-            meaning: run.meaning,
+            check_hash: run.check_hash,
         });
     }
 

@@ -20,7 +20,7 @@ const DUPLICATE_TAKEOVERS: usize = 3;
 const DUPLICATE_WINDOW: Duration = Duration::from_secs(15 * 60);
 
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum Refusal {
+pub enum Rejection {
     /// The token is for another region.
     #[error(
         "the token is for region {token}, but the agent is configured for {agent}; use a token \
@@ -62,16 +62,16 @@ pub enum Refusal {
 ///
 /// # Errors
 /// The token is for another region, or there is no common version.
-pub fn check(hello: &Hello, token_region: &Region) -> Result<u32, Refusal> {
+pub fn check(hello: &Hello, token_region: &Region) -> Result<u32, Rejection> {
     if hello.region != *token_region {
-        return Err(Refusal::WrongRegion {
+        return Err(Rejection::WrongRegion {
             token: token_region.clone(),
             agent: hello.region.clone(),
         });
     }
     PROTOCOLS
         .common(hello.protocols)
-        .ok_or(Refusal::NoCommonProtocol {
+        .ok_or(Rejection::NoCommonProtocol {
             theirs_oldest: hello.protocols.oldest,
             theirs_newest: hello.protocols.newest,
         })
@@ -81,9 +81,9 @@ pub fn check(hello: &Hello, token_region: &Region) -> Result<u32, Refusal> {
 ///
 /// # Errors
 /// The token is bound to another name.
-pub fn check_name(agent: &Name, token_name: Option<&Name>) -> Result<(), Refusal> {
+pub fn check_name(agent: &Name, token_name: Option<&Name>) -> Result<(), Rejection> {
     match token_name {
-        Some(token) if token != agent => Err(Refusal::WrongName {
+        Some(token) if token != agent => Err(Rejection::WrongName {
             token: token.clone(),
             agent: agent.clone(),
         }),
@@ -110,14 +110,14 @@ impl Fences {
     ///
     /// # Errors
     /// The process itself was replaced.
-    pub fn admit(&mut self, agent: AgentId, boot: BootId) -> Result<(), Refusal> {
+    pub fn admit(&mut self, agent: AgentId, boot: BootId) -> Result<(), Rejection> {
         let fence = self.agents.entry(agent).or_insert_with(|| Fence {
             newest: boot,
             replaced: VecDeque::new(),
             registered: false,
         });
         if fence.replaced.contains(&boot) {
-            return Err(Refusal::Replaced);
+            return Err(Rejection::Replaced);
         }
         if fence.newest != boot {
             fence.replaced.push_back(fence.newest);
@@ -225,7 +225,7 @@ mod tests {
             "a reconnect does not replace the agent process"
         );
         assert_eq!(fences.admit(agent, new), Ok(()));
-        assert_eq!(fences.admit(agent, old), Err(Refusal::Replaced));
+        assert_eq!(fences.admit(agent, old), Err(Rejection::Replaced));
         assert_eq!(fences.admit(agent, new), Ok(()));
     }
 }

@@ -42,7 +42,7 @@ mod summaries;
 
 pub use assignment_state::{Change, MONITORS_MAX};
 pub use checkpoints::{Checkpoint, Checkpoints, RETRY_INTERVAL};
-pub use on_demand::{RunNow, What};
+pub use on_demand::{OnDemandTarget, RunNow};
 pub use retained::Limits;
 pub use saved::{Saved, SavedAssignment};
 
@@ -65,7 +65,7 @@ pub const STEADY_WAIT: Duration = Duration::from_secs(5);
 pub const SUMMARY_MAX: usize = 256;
 pub const WELCOME_WAIT: Duration = Duration::from_secs(10);
 /// Either side ends a session after this many keepalive periods without a message.
-pub const PULSES_MISSED: u32 = 3;
+pub const KEEPALIVES_MISSED: u32 = 3;
 /// How long an agent keeps checking without a coordinator. Welcome overrides it.
 pub const ASSIGNMENT_TTL: Duration = Duration::from_secs(24 * 3600);
 
@@ -105,10 +105,10 @@ pub enum Input {
     /// A check finished.
     Produced(CheckResult),
     /// The result of an on-demand check that a caller is waiting for.
-    Answered {
+    CheckFinished {
         nonce: u64,
         /// The result, or why the check did not run.
-        answer: Result<Box<CheckResult>, Reason>,
+        response: Result<Box<CheckResult>, Reason>,
     },
     /// Slots passed without a run.
     Missed(Gap),
@@ -164,7 +164,7 @@ pub enum DisconnectReason {
     )]
     HandshakeTimeout,
     #[error(
-        "no response within {PULSES_MISSED} keepalive periods; check the network and the \
+        "no response within {KEEPALIVES_MISSED} keepalive periods; check the network and the \
          coordinator, and that any proxy forwards gRPC without buffering"
     )]
     KeepaliveTimeout,
@@ -224,8 +224,8 @@ impl AgentEnd {
             }
             Input::Received(message) => self.received(message, now, out),
             Input::Produced(result) => self.produced(result, now, out),
-            Input::Answered { nonce, answer } => {
-                self.send(AgentMessage::Answer { nonce, answer }, out)
+            Input::CheckFinished { nonce, response } => {
+                self.send(AgentMessage::CheckResponse { nonce, response }, out)
             }
             Input::Missed(gap) => self.missed(gap, now),
             Input::Applied { position, rejects } => {

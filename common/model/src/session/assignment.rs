@@ -118,14 +118,14 @@ impl Delta {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Reject {
     pub monitor: MonitorId,
-    pub why: RejectWhy,
+    pub reason: MonitorRejectionReason,
     /// A human-readable line.
     pub text: String,
 }
 
 /// Why an agent cannot check a monitor.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum RejectWhy {
+pub enum MonitorRejectionReason {
     /// The agent does not support the check type or one of its options.
     Unsupported,
     /// The agent's policy denies the target's address.

@@ -23,12 +23,12 @@ use std::time::Duration;
 use crate::id::{AgentId, MonitorId, SessionId};
 use crate::outcome::Reason;
 use crate::result::CheckResult;
-use crate::session::agent::{ASSIGNMENT_TTL, PULSES_MISSED};
+use crate::session::agent::{ASSIGNMENT_TTL, KEEPALIVES_MISSED};
 use crate::session::assignment::{Assigned, Delta, Position, Reject, Snapshot};
 use crate::session::clock::Offset;
 use crate::session::messages::{
     Ack, AddressReport, AgentMessage, Batch, CheckNow, CloseReason, CoordinatorMessage, FIRST_SEQ,
-    Gap, Health, Hello, Keepalive, Refused, Sync, Welcome,
+    Gap, Health, Hello, Keepalive, RejectedResult, Sync, Welcome,
 };
 use crate::time::Time;
 use crate::vote::SummaryEntry;
@@ -44,7 +44,7 @@ use sync::{InTransit, Transfer};
 /// The most unacknowledged results per agent. At a round trip of 10 ms, this allows 400,000 per second.
 pub const CREDITS: u32 = 4096;
 /// The keepalive interval.
-pub const PULSE: Duration = Duration::from_secs(5);
+pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// The window in which agents reconnect after a GoAway.
 pub const DRAIN_WINDOW: Duration = Duration::from_secs(3);
 
@@ -58,7 +58,7 @@ pub enum Input {
     /// The engine requests an on-demand check.
     CheckNow(CheckNow),
     /// The engine requests a vote summary for these monitors.
-    AskSummary(Vec<MonitorId>),
+    RequestSummary(Vec<MonitorId>),
     /// Results up to this number are durable.
     Durable(u64),
     /// The session has to end.
@@ -88,10 +88,10 @@ pub enum Effect {
     /// Slots without results.
     Gap(Gap),
     /// The result of an on-demand check that a caller is waiting for.
-    Answer {
+    CheckResponse {
         nonce: u64,
         /// The result, or why the check did not run.
-        answer: Result<Box<CheckResult>, Reason>,
+        response: Result<Box<CheckResult>, Reason>,
     },
     /// Fetch the whole assignment.
     WantSnapshot,
@@ -104,7 +104,7 @@ pub enum Effect {
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Closed {
-    #[error("no keepalive received for {PULSES_MISSED} intervals")]
+    #[error("no keepalive received for {KEEPALIVES_MISSED} intervals")]
     Silent,
     #[error("results out of order: received number {came}, expected {expected}")]
     OutOfOrder {
@@ -142,7 +142,7 @@ pub struct CoordinatorEnd {
     stale_keepalives: u32,
     next_seq: u64,
     durable: u64,
-    refused: VecDeque<Refused>,
+    refused: VecDeque<RejectedResult>,
     summary_requests: u64,
     last_received: Time,
     next_keepalive: Time,
@@ -163,7 +163,7 @@ impl CoordinatorEnd {
             agent: admitted.agent,
             protocol: admitted.protocol,
             credits: CREDITS,
-            pulse: PULSE,
+            keepalive_interval: KEEPALIVE_INTERVAL,
             epoch: position.epoch,
             sync: if resumes {
                 Sync::Resume
@@ -191,7 +191,7 @@ impl CoordinatorEnd {
             refused: VecDeque::new(),
             summary_requests: 0,
             last_received: now,
-            next_keepalive: now + PULSE,
+            next_keepalive: now + KEEPALIVE_INTERVAL,
             clock_skewed: false,
             closed: false,
         };
@@ -216,7 +216,7 @@ impl CoordinatorEnd {
             Input::CheckNow(request) => {
                 out.push(Effect::Send(CoordinatorMessage::CheckNow(request)))
             }
-            Input::AskSummary(monitors) => self.request_summary(monitors, out),
+            Input::RequestSummary(monitors) => self.request_summary(monitors, out),
             Input::Durable(seq) => self.durable(seq, out),
             Input::Leave(reason) => self.close_with(reason, out),
             Input::Tick => {}
@@ -262,7 +262,7 @@ impl CoordinatorEnd {
 
     /// The validator for this agent's results, which Backfill also uses.
     #[must_use]
-    pub const fn judge(&self) -> &ResultValidator {
+    pub const fn validator(&self) -> &ResultValidator {
         &self.validator
     }
 
@@ -277,7 +277,7 @@ impl CoordinatorEnd {
             AgentMessage::Hello(_) => self.close(Closed::SecondHello, out),
             AgentMessage::Summary { entries, .. } => self.summary(entries, out),
             AgentMessage::Results(batch) => self.results(batch, now, out),
-            AgentMessage::Pulse(keepalive) => self.on_keepalive(keepalive, now, out),
+            AgentMessage::Keepalive(keepalive) => self.on_keepalive(keepalive, now, out),
             AgentMessage::AssignmentAck { applied, rejects } => {
                 self.confirm_snapshot(applied);
                 if applied == self.position {
@@ -288,18 +288,21 @@ impl CoordinatorEnd {
                 self.catch_up(out);
             }
             AgentMessage::Gap(gap) => out.push(Effect::Gap(gap)),
-            AgentMessage::Answer { nonce, mut answer } => {
-                if let Ok(result) = &mut answer {
+            AgentMessage::CheckResponse {
+                nonce,
+                mut response,
+            } => {
+                if let Ok(result) = &mut response {
                     result.agent = self.validator.agent;
                 }
-                out.push(Effect::Answer { nonce, answer });
+                out.push(Effect::CheckResponse { nonce, response });
             }
             AgentMessage::AddressReport(report) => {
                 if self.validator.assigned.contains(&report.monitor) {
                     out.push(Effect::AddressReport(report));
                 }
             }
-            AgentMessage::AskSnapshot => self.request_snapshot(out),
+            AgentMessage::RequestSnapshot => self.request_snapshot(out),
         }
     }
 
@@ -347,9 +350,9 @@ impl CoordinatorEnd {
 
     fn request_summary(&mut self, monitors: Vec<MonitorId>, out: &mut Vec<Effect>) {
         self.summary_requests += 1;
-        let ask = self.summary_requests;
-        out.push(Effect::Send(CoordinatorMessage::AskSummary {
-            ask,
+        let request_id = self.summary_requests;
+        out.push(Effect::Send(CoordinatorMessage::RequestSummary {
+            request_id,
             monitors,
         }));
     }
@@ -387,13 +390,13 @@ impl CoordinatorEnd {
         if self.idle_deadline() <= now {
             self.close(Closed::Silent, out);
         } else if self.next_keepalive <= now {
-            self.next_keepalive = now + PULSE;
-            out.push(Effect::Send(CoordinatorMessage::Pulse { clock: now }));
+            self.next_keepalive = now + KEEPALIVE_INTERVAL;
+            out.push(Effect::Send(CoordinatorMessage::Keepalive { clock: now }));
         }
     }
 
     fn idle_deadline(&self) -> Time {
-        self.last_received + PULSE * PULSES_MISSED
+        self.last_received + KEEPALIVE_INTERVAL * KEEPALIVES_MISSED
     }
 
     fn close(&mut self, reason: Closed, out: &mut Vec<Effect>) {

@@ -78,7 +78,7 @@ pub struct Welcome {
     /// The maximum number of unacknowledged results in flight.
     pub credits: u32,
     /// The keepalive interval.
-    pub pulse: Duration,
+    pub keepalive_interval: Duration,
     /// The store's epoch. A change means that acknowledged results may be lost.
     pub epoch: Epoch,
     pub sync: Sync,
@@ -112,10 +112,10 @@ pub struct CheckNow {
     pub delay: Duration,
     /// Overrides the monitor's timeout for each run.
     pub timeout: Option<Duration>,
-    pub what: Target,
+    pub target: Target,
     /// Whether the results are only returned to a waiting caller, and neither stored nor counted as
     /// votes.
-    pub answer: bool,
+    pub returns_results: bool,
 }
 
 /// The target of a [`CheckNow`].
@@ -171,7 +171,7 @@ pub struct Gap {
     pub to: Time,
     /// The number of slots.
     pub count: u64,
-    pub why: GapReason,
+    pub reason: GapReason,
 }
 
 crate::keyword_enum! {
@@ -231,20 +231,20 @@ pub struct Ack {
     /// The highest sequence number acknowledged.
     pub seq: u64,
     /// The rejected results among them, which the agent must discard.
-    pub refused: Vec<Refused>,
+    pub refused: Vec<RejectedResult>,
     /// How many results may be sent beyond `seq`.
     pub credits: u32,
 }
 
 /// A permanently rejected result. It is still acknowledged, so that it is not resent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Refused {
+pub struct RejectedResult {
     pub seq: u64,
-    pub why: RefusedWhy,
+    pub reason: ResultRejectionReason,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum RefusedWhy {
+pub enum ResultRejectionReason {
     /// The monitor was removed or is not assigned to this agent.
     MonitorGone,
     /// The result is older than the retention period.
@@ -284,12 +284,12 @@ pub enum AgentMessage {
         /// Whether this is the final part.
         last: bool,
         /// The ID of the summary request, or 0 after Welcome.
-        ask: u64,
+        request_id: u64,
     },
     /// Live results.
     Results(Batch),
     /// A keepalive.
-    Pulse(Keepalive),
+    Keepalive(Keepalive),
     /// An assignment was applied, except for the rejected monitors.
     AssignmentAck {
         applied: Position,
@@ -299,13 +299,13 @@ pub enum AgentMessage {
     /// Slots without result.
     Gap(Gap),
     /// The result of a [`CheckNow`] that a caller is waiting for.
-    Answer {
+    CheckResponse {
         nonce: u64,
         /// The result, or why the check did not run.
-        answer: Result<Box<CheckResult>, Reason>,
+        response: Result<Box<CheckResult>, Reason>,
     },
     /// Requests a snapshot after a revision or digest mismatch.
-    AskSnapshot,
+    RequestSnapshot,
     AddressReport(AddressReport),
 }
 
@@ -328,14 +328,14 @@ pub enum CoordinatorMessage {
     /// Acknowledges results and grants credits.
     Ack(Ack),
     /// A keepalive.
-    Pulse {
+    Keepalive {
         /// The coordinator's wall clock.
         clock: Time,
     },
     /// Requests a vote summary.
-    AskSummary {
+    RequestSummary {
         /// The request ID, from 1.
-        ask: u64,
+        request_id: u64,
         /// Empty for all monitors.
         monitors: Vec<MonitorId>,
     },

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::agent::{Limits, Settings};
-use super::assignment::{Assigned, Delta, Position, Reject, RejectWhy, Snapshot, digest};
+use super::assignment::{
+    Assigned, Delta, MonitorRejectionReason, Position, Reject, Snapshot, digest,
+};
 use super::messages::{Batch, CoordinatorMessage, Sync, Welcome};
 use crate::id::{AgentId, BootId, Epoch, MonitorId, SessionId};
 use crate::identity::Place;
@@ -58,7 +60,7 @@ pub(super) fn assigned(n: u8, version: u64) -> Assigned {
     Assigned::Known(Assignment {
         project: 0,
         monitor: monitor(n),
-        meaning: CheckHash(version),
+        check_hash: CheckHash(version),
         spec_hash: version,
         interval: INTERVAL,
         place: Place::ALONE,
@@ -76,7 +78,7 @@ pub(super) fn unreadable(n: u8) -> Assigned {
         spec_hash: 9,
         reject: Reject {
             monitor: monitor(n),
-            why: RejectWhy::Unsupported,
+            reason: MonitorRejectionReason::Unsupported,
             text: "kind 42 is not known".to_owned(),
         },
     }
@@ -126,7 +128,7 @@ pub(super) fn welcome(sync: Sync, credits: u32) -> Welcome {
         agent: agent(),
         protocol: 1,
         credits,
-        pulse: Duration::from_secs(5),
+        keepalive_interval: Duration::from_secs(5),
         epoch: epoch(1),
         sync,
         scope: 0,
@@ -148,9 +150,9 @@ pub(super) fn result(n: u8, outcome: Outcome, started: Time) -> CheckResult {
         monitor: monitor(n),
         agent: AgentId::from_bytes([0; 16]),
         run: Run::Slot(started),
-        meaning: CheckHash(1),
+        check_hash: CheckHash(1),
         started,
-        took: Duration::from_millis(80),
+        duration: Duration::from_millis(80),
         lateness: Duration::ZERO,
         outcome,
         phases: Phases::default(),

@@ -72,7 +72,10 @@ fn a_lost_delta_is_repaired_within_two_keepalives() {
     while world.agent.position() != Some(world.position()) {
         world.wait(Duration::from_millis(100));
         world.take(Step::Deliver(5));
-        assert!(world.now.since(lost_at) <= coordinator::PULSE * 2 + Duration::from_secs(1));
+        assert!(
+            world.now.since(lost_at)
+                <= coordinator::KEEPALIVE_INTERVAL * 2 + Duration::from_secs(1)
+        );
     }
 }
 

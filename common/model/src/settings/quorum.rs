@@ -19,7 +19,7 @@ use std::fmt;
 use std::num::NonZeroU8;
 use std::str::FromStr;
 
-use crate::problem::InvalidWord;
+use crate::problem::InvalidKeyword;
 
 /// How many of the assigned regions must agree that a monitor is down.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
@@ -46,13 +46,13 @@ impl fmt::Display for Policy {
 }
 
 impl FromStr for Policy {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
         match text.trim().to_ascii_lowercase().as_str() {
             "majority" => Ok(Self::Majority),
             "any" => Ok(Self::Any),
             "all" => Ok(Self::All),
-            n => n.parse().map(Self::AtLeast).map_err(|_| InvalidWord {
+            n => n.parse().map(Self::AtLeast).map_err(|_| InvalidKeyword {
                 value: text.to_owned(),
                 allowed: "majority, any, all or a number of regions",
             }),
@@ -113,7 +113,7 @@ impl Quorum {
 
     /// Whether there are enough votes, up or down, for a verdict.
     #[must_use]
-    pub const fn is_heard(self, votes: u8) -> bool {
+    pub const fn has_enough_votes(self, votes: u8) -> bool {
         votes >= self.required
     }
 

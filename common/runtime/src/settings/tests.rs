@@ -128,7 +128,7 @@ fn an_unreadable_file_is_reported_with_its_path() {
 fn quoted_scalars_and_single_strings_as_lists_are_accepted() {
     let mut settings = parse("checks = \"30\"\nreflection = \"False\"\nallow = \"10.0.0.0/8\"\n");
     assert_eq!(settings.number("checks").unwrap().value, "30");
-    assert!(!settings.truth("reflection").unwrap().value);
+    assert!(!settings.boolean("reflection").unwrap().value);
     let allow = settings.texts("allow");
     assert_eq!(allow.len(), 1);
     assert_eq!(allow[0].place, "/etc/x/x.toml:3: allow");

@@ -37,7 +37,7 @@ pub enum LinkTarget {
 }
 
 /// Who accepts an invitation.
-pub enum Joiner {
+pub enum Invitee {
     /// A new user, with the hash of their password.
     Password(String),
     /// A new user who has signed in at the identity provider.
@@ -75,7 +75,7 @@ impl Accounts {
     pub fn accept_invitation(
         &self,
         link: &Digest,
-        joiner: Joiner,
+        invitee: Invitee,
         session: Digest,
         now: Time,
     ) -> Result<Update, AccountError> {
@@ -84,10 +84,10 @@ impl Accounts {
             email_verified: invited.invitation.is_some_and(|it| it.verifies_email),
             ..Account::new(invited.email.clone(), now)
         };
-        match joiner {
-            Joiner::Password(hash) => account.password_hash = Some(hash),
-            Joiner::Identity(identity) => account.identity = Some(identity),
-            Joiner::Account(email) => return self.join(invited, &email),
+        match invitee {
+            Invitee::Password(hash) => account.password_hash = Some(hash),
+            Invitee::Identity(identity) => account.identity = Some(identity),
+            Invitee::Account(email) => return self.join(invited, &email),
         }
         let roles = [(invited.project, invited.role)];
         self.create(account, "invitation", &roles, session)

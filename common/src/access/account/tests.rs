@@ -21,8 +21,8 @@ fn identity() -> Identity {
     }
 }
 
-fn password() -> Joiner {
-    Joiner::Password("hash".to_owned())
+fn password() -> Invitee {
+    Invitee::Password("hash".to_owned())
 }
 
 fn totp() -> Totp {
@@ -50,11 +50,11 @@ fn invite(accounts: &mut Accounts, project: ProjectId, digest: Digest, verifies_
 }
 
 /// An editor of `ACME` who is signed in with `SESSION`.
-fn joined(joiner: Joiner, verifies_email: bool) -> Accounts {
+fn joined(invitee: Invitee, verifies_email: bool) -> Accounts {
     let mut accounts = Accounts::default();
     invite(&mut accounts, ACME, LINK, verifies_email);
     run(&mut accounts, |it| {
-        it.accept_invitation(&LINK, joiner, SESSION, NOW)
+        it.accept_invitation(&LINK, invitee, SESSION, NOW)
     });
     accounts
 }
@@ -88,13 +88,13 @@ fn an_invitation_grants_its_current_role_once_and_only_until_it_expires() {
 fn an_invitation_never_changes_an_existing_account() {
     let mut accounts = joined(password(), true);
     invite(&mut accounts, OTHER, LINK, false);
-    let stranger = Joiner::Account(Email::parse("ops@example.com").unwrap());
-    for (joiner, error) in [
+    let stranger = Invitee::Account(Email::parse("ops@example.com").unwrap());
+    for (invitee, error) in [
         (password(), AccountError::AccountExists),
-        (Joiner::Identity(identity()), AccountError::AccountExists),
+        (Invitee::Identity(identity()), AccountError::AccountExists),
         (stranger, AccountError::WrongAccount),
     ] {
-        let result = accounts.accept_invitation(&LINK, joiner, SECOND_SESSION, NOW);
+        let result = accounts.accept_invitation(&LINK, invitee, SECOND_SESSION, NOW);
         assert_eq!(result, Err(error));
     }
     let as_reset = accounts.reset_password(&LINK, "new".to_owned(), NOW);
@@ -102,7 +102,7 @@ fn an_invitation_never_changes_an_existing_account() {
 
     let before = credentials(&accounts);
     run(&mut accounts, |it| {
-        it.accept_invitation(&LINK, Joiner::Account(email()), SECOND_SESSION, NOW)
+        it.accept_invitation(&LINK, Invitee::Account(email()), SECOND_SESSION, NOW)
     });
     assert_eq!(accounts.role(OTHER, &email()), Some(MemberRole::Editor));
     assert_eq!(credentials(&accounts), before);
@@ -112,7 +112,7 @@ fn an_invitation_never_changes_an_existing_account() {
 #[test]
 fn a_password_reset_unlinks_the_identity_of_an_unverified_account_only() {
     for verified in [false, true] {
-        let mut accounts = joined(Joiner::Identity(identity()), verified);
+        let mut accounts = joined(Invitee::Identity(identity()), verified);
         run(&mut accounts, |it| it.enable_totp(&credentials(it), totp()));
         run(&mut accounts, |it| it.request_reset(email(), LINK, NOW));
         run(&mut accounts, |it| {
@@ -225,7 +225,7 @@ fn setup_and_sign_up_do_not_apply_once_the_account_exists() {
 
 #[test]
 fn an_identity_belongs_to_one_account() {
-    let accounts = joined(Joiner::Identity(identity()), true);
+    let accounts = joined(Invitee::Identity(identity()), true);
     let other = Email::parse("ops@example.com").unwrap();
     let second = accounts.create_from_identity(other, identity(), &[], SECOND_SESSION, NOW);
     assert_eq!(second, Err(AccountError::IdentityInUse));
@@ -233,7 +233,7 @@ fn an_identity_belongs_to_one_account() {
 
 #[test]
 fn removing_an_account_leaves_no_record_or_index_entry() {
-    let mut accounts = joined(Joiner::Identity(identity()), true);
+    let mut accounts = joined(Invitee::Identity(identity()), true);
     invite(&mut accounts, OTHER, LINK, true);
     run(&mut accounts, |it| {
         it.request_reset(email(), SECOND_LINK, NOW)

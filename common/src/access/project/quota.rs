@@ -8,7 +8,7 @@ use std::time::Duration;
 use vigilmon_model::duration;
 use vigilmon_model::monitor::draft::INTERVAL_DEFAULT;
 use vigilmon_model::monitor::{MonitorDraft, MonitorSpec};
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 
@@ -217,7 +217,7 @@ impl Project {
             message: format!(
                 "{} has a limit of {}{including}, and this change would bring it to {after}{suffix}",
                 self.with_plan(is_custom),
-                counted(limit, noun),
+                pluralize(limit, noun),
             ),
             hint: match before {
                 0 => RAISE_LIMIT.to_owned(),
@@ -249,7 +249,7 @@ impl Project {
             return Ok(EmailCount { day, sent });
         };
         let project = self.with_plan(self.overrides.mails.is_some());
-        let allowed = counted(limit, "email");
+        let allowed = pluralize(limit, "email");
         Err(QuotaExceeded {
             message: match limit.saturating_sub(before) {
                 0 => format!("{project} has reached its limit of {allowed} per day"),
@@ -293,7 +293,7 @@ impl Project {
             message: format!(
                 "{} has used {sent} of its limit of {} per day, and the rest is reserved for alerts",
                 self.with_plan(self.overrides.mails.is_some()),
-                counted(limit, "email"),
+                pluralize(limit, "email"),
             ),
             hint: self.email_limit_hint(),
         })

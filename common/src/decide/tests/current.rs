@@ -5,8 +5,8 @@ use vigilmon_model::id::ChannelId;
 use super::*;
 use crate::incident::Subject;
 use crate::notify::body::Body;
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, RowSubject};
 
 fn refused(text: &str) -> Outcome {
     Outcome::Down(Reason::new(ReasonCode::TcpRefused, text))
@@ -149,7 +149,7 @@ fn a_warning_released_after_a_rename_has_the_new_name() {
         Effect::CheckNow(_) | Effect::Transition(_) | Effect::Status { .. } | Effect::Save => None,
     });
     let warning = warning.unwrap();
-    let subject = (RowSubject::Warning(warning.id), warning.seq);
+    let subject = (OutboxEntrySubject::Warning(warning.id), warning.seq);
     let channel = ChannelId::from_bytes([1; 16]);
     let held = OutboxEntry {
         body: Body::of_warning(&warning, "").to_json(),

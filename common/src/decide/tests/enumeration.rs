@@ -54,7 +54,7 @@ fn assert_settled(world: &World, votes: usize, k: u8, regional: bool, context: &
         let down = (0..7).filter(|r| votes >> r & 1 == 1);
         for r in down {
             assert!(
-                incident.named.contains(&region(r)),
+                incident.affected_regions.contains(&region(r)),
                 "{context}: region {r} is not named"
             );
         }

@@ -36,7 +36,7 @@ fn evidence_lists_every_region_with_its_vote_age_and_result() {
     let regions: Vec<_> = evidence
         .regions
         .iter()
-        .map(|r| (r.region.as_str(), r.standing, r.confirmed))
+        .map(|r| (r.region.as_str(), r.vote_state, r.confirmed))
         .collect();
     assert_eq!(
         regions,
@@ -48,12 +48,12 @@ fn evidence_lists_every_region_with_its_vote_age_and_result() {
         ]
     );
     assert_eq!(
-        evidence.regions[3].because,
+        evidence.regions[3].no_vote_reason,
         "no agent is checking the monitor"
     );
     let agent = &evidence.regions[0].agents[0];
     assert_eq!(
-        (agent.age, agent.run_length, agent.run_started),
+        (agent.age, agent.streak_length, agent.streak_started_at),
         (secs(4), 1, Some(first))
     );
     assert_eq!(agent.reason.as_ref().unwrap().status_code, Some(503));
@@ -62,7 +62,7 @@ fn evidence_lists_every_region_with_its_vote_age_and_result() {
         "af-south, ap-east, ap-southeast voted down (3 confirmed); quorum is 3 of 4 (majority)"
     );
     assert_eq!(
-        evidence.otherwise,
+        evidence.counterfactual,
         "with 1 fewer confirmed down vote, no incident would have opened"
     );
 }
@@ -78,7 +78,7 @@ fn the_counterfactual_accounts_for_surplus_votes() {
     world.report(2, &down());
     let evidence = last_evidence(&world);
     assert_eq!(
-        evidence.otherwise,
+        evidence.counterfactual,
         "with 2 fewer confirmed down votes, the incident would have stayed regional"
     );
 }
@@ -92,7 +92,7 @@ fn each_decision_has_distinct_wording() {
         let evidence = last_evidence(world);
         assert_eq!(world.last_incident().transitions.last().unwrap().kind, kind);
         world.effects.clear();
-        rules.push((evidence.rule, evidence.otherwise));
+        rules.push((evidence.rule, evidence.counterfactual));
     };
     world.advance_with(secs(300), &[down(), UP, UP]);
     world.report(0, &down());
@@ -130,8 +130,8 @@ fn each_decision_has_distinct_wording() {
             "with one down vote, or fewer than 2 up votes, the incident would have stayed open",
         ),
     ];
-    for ((rule, otherwise), expected) in rules.iter().zip(expected) {
-        assert_eq!((rule.as_str(), otherwise.as_str()), expected);
+    for ((rule, counterfactual), expected) in rules.iter().zip(expected) {
+        assert_eq!((rule.as_str(), counterfactual.as_str()), expected);
     }
 }
 
@@ -178,7 +178,7 @@ fn a_disconnected_region_is_recorded_as_stale() {
     let evidence = incident.transitions[0].evidence.as_ref().unwrap();
     let gone = &evidence.regions[2];
     assert_eq!(
-        (gone.standing, gone.because.as_str()),
+        (gone.vote_state, gone.no_vote_reason.as_str()),
         (VoteState::Stale, "its agent has been disconnected for 12s")
     );
 }

@@ -160,7 +160,7 @@ fn one_broken_backend_in_round_robin_warns_once_and_clears_once() {
             WarningAbout::DegradedCleared { .. }
         ));
         assert_eq!((cleared.id, cleared.seq), (raised.id, 2));
-        assert_eq!(cleared.told, channels);
+        assert_eq!(cleared.notified, channels);
         assert!(!site.shows_warning() && site.world.state.partial.intermittent.is_none());
     }
 }

@@ -41,8 +41,8 @@ pub(super) fn check(
         "an incident opened or closed without a transition"
     );
     if let Some(incident) = state.incident() {
-        assert!(incident.is_open() && !incident.named.is_empty());
-        assert!(incident.named.is_sorted());
+        assert!(incident.is_open() && !incident.affected_regions.is_empty());
+        assert!(incident.affected_regions.is_sorted());
         assert!(incident.started_at <= incident.decided_at && incident.decided_at <= now);
     }
     let refuted = state.rules.quorum.is_refuted(state.count.up);
@@ -101,7 +101,7 @@ fn check_evidence(state: &MonitorState, before: Option<&Incident>, after: &Incid
     let evidence = last.evidence.as_ref();
     let quorum = state.rules.quorum;
     if let Some(evidence) = evidence {
-        assert!(!evidence.rule.is_empty() && !evidence.otherwise.is_empty());
+        assert!(!evidence.rule.is_empty() && !evidence.counterfactual.is_empty());
         assert_eq!(state.regions.len(), evidence.regions.len());
         let confirmed = evidence.regions.iter().filter(|r| r.confirmed).count();
         let opens = matches!(last.kind, TransitionKind::Opened | TransitionKind::Widened);
@@ -117,7 +117,7 @@ fn check_evidence(state: &MonitorState, before: Option<&Incident>, after: &Incid
         let unrecovered = state
             .regions
             .iter()
-            .filter(|region| before.named.contains(&region.name) && !region.recovered);
+            .filter(|region| before.affected_regions.contains(&region.name) && !region.recovered);
         match resolution {
             Resolution::Recovered => assert_eq!(unrecovered.count(), 0),
             Resolution::Unobserved => {

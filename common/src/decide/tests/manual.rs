@@ -19,7 +19,7 @@ fn all_regions_down() -> World {
 #[test]
 fn resolving_is_rejected_while_regions_vote_down() {
     let mut world = all_regions_down();
-    let rejection = Refusal::StillDown {
+    let rejection = Rejection::StillDown {
         failing: 3,
         assigned: 3,
     };
@@ -34,7 +34,7 @@ fn resolving_is_rejected_while_regions_vote_down() {
 fn resolving_a_regional_incident_is_rejected_while_its_region_votes_down() {
     let mut world = World::up(monitor(3));
     world.advance_with(secs(330), &[down(), UP, UP]);
-    let rejection = Refusal::StillDown {
+    let rejection = Rejection::StillDown {
         failing: 1,
         assigned: 3,
     };
@@ -43,7 +43,7 @@ fn resolving_a_regional_incident_is_rejected_while_its_region_votes_down() {
 
 #[test]
 fn a_rejection_counts_regions_only_if_there_are_several() {
-    let text = |failing, assigned| Refusal::StillDown { failing, assigned }.to_string();
+    let text = |failing, assigned| Rejection::StillDown { failing, assigned }.to_string();
     assert_eq!(text(1, 1), "the monitor is still down");
     assert_eq!(
         text(1, 3),
@@ -55,12 +55,12 @@ fn a_rejection_counts_regions_only_if_there_are_several() {
 fn actions_are_rejected_without_an_open_incident() {
     let mut world = World::up(monitor(3));
     let (by, note) = ("ann".to_owned(), "on it".to_owned());
-    assert_eq!(world.on(resolve(true)), Err(Refusal::NotOpen));
+    assert_eq!(world.on(resolve(true)), Err(Rejection::NotOpen));
     let acknowledge = Input::Action(by.clone(), ActionKind::Acknowledge(note.clone()));
-    assert_eq!(world.on(acknowledge), Err(Refusal::NotOpen));
+    assert_eq!(world.on(acknowledge), Err(Rejection::NotOpen));
     assert_eq!(
         world.on(Input::Action(by, ActionKind::Comment(note))),
-        Err(Refusal::NotOpen)
+        Err(Rejection::NotOpen)
     );
 }
 
@@ -205,18 +205,18 @@ fn the_open_incident_keeps_its_notified_channels() {
         opened: true,
     }];
     let mut committed = world.state.incident().unwrap().clone();
-    committed.told.clone_from(&notified);
+    committed.notified.clone_from(&notified);
     let mut another = committed.clone();
     another.id = vigilmon_model::id::IncidentId::from_bytes([0; 16]);
-    world.state.complete(&another);
+    world.state.merge_committed(&another);
     assert!(
-        world.state.incident().unwrap().told.is_empty(),
+        world.state.incident().unwrap().notified.is_empty(),
         "data from another incident is ignored"
     );
-    world.state.complete(&committed);
+    world.state.merge_committed(&committed);
     world.advance(secs(30));
     world.report_all(&UP);
-    assert_eq!(world.last_incident().told, notified);
+    assert_eq!(world.last_incident().notified, notified);
 }
 
 #[test]

@@ -128,7 +128,13 @@ fn reaction_to(mut world: World, event: Event) -> Reaction {
         .iter()
         .any(|e| matches!(e, Effect::Transition(_)));
     if !changed {
-        let named = |durable: &Durable| durable.incidents.open.as_ref().map(|i| i.named.len());
+        let affected_regions = |durable: &Durable| {
+            durable
+                .incidents
+                .open
+                .as_ref()
+                .map(|i| i.affected_regions.len())
+        };
         let after = world.state.durable();
         let saved = world.effects.contains(&Effect::Save);
         assert_eq!(
@@ -136,7 +142,7 @@ fn reaction_to(mut world: World, event: Event) -> Reaction {
             before != after,
             "a save is requested exactly when the durable state changes"
         );
-        return match named(&before) == named(&after) {
+        return match affected_regions(&before) == affected_regions(&after) {
             true => Nothing,
             false => Named,
         };

@@ -219,13 +219,13 @@ fn short_outages_do_not_prolong_flapping() {
 
 #[test]
 fn deadline_checks_are_requested_early_if_confirmation_checks_will_hang() {
-    for (took, expected) in [(5, 3), (1, 0)] {
+    for (duration, expected) in [(5, 3), (1, 0)] {
         let mut world = World::up(monitor(3));
         world.save(|it| it.spec.down_after = secs(3));
         world.advance(secs(20));
         world.effects.clear();
-        world.took = secs(took);
-        let started = world.now - world.took;
+        world.duration = secs(duration);
+        let started = world.now - world.duration;
         world.report_run(agent(0, 0), started, Run::Slot(started), &down());
         let requests = world.check_requests().into_iter();
         assert_eq!(

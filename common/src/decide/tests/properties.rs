@@ -153,7 +153,7 @@ fn decisions(world: &World) -> Vec<String> {
                 i.started_at,
                 i.ended_at,
                 i.resolution,
-                i.named.len()
+                i.affected_regions.len()
             ))
         }
         Effect::Status { from, to } => Some(format!("{} → {}", from.as_str(), to.as_str())),

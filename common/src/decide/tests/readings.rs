@@ -54,8 +54,8 @@ fn the_response_time_is_the_median_of_the_passing_regions() {
         time.map(|time| time.as_millis())
     };
     assert_eq!(millis(&world), None);
-    for (region, took) in [900, 10, 30].into_iter().enumerate() {
-        world.took = Duration::from_millis(took);
+    for (region, duration) in [900, 10, 30].into_iter().enumerate() {
+        world.duration = Duration::from_millis(duration);
         world.report(region, &Outcome::Up);
     }
     assert_eq!(millis(&world), Some(30));

@@ -172,10 +172,10 @@ fn a_summary_with_another_check_hash_is_ignored() {
     let mut world = World::without_results(monitor(1));
     let entry = SummaryEntry {
         monitor: world.monitor.id,
-        meaning: vigilmon_model::monitor::CheckHash(world.state.check_hash.0 ^ 1),
+        check_hash: vigilmon_model::monitor::CheckHash(world.state.check_hash.0 ^ 1),
         outcome: down(),
         age: secs(1),
-        run_length: 9,
+        streak_length: 9,
         run_age: secs(300),
         other_age: None,
     };
@@ -330,7 +330,7 @@ fn already_evaluated_results_neither_close_nor_open_an_incident() {
 
 #[test]
 fn a_summary_completes_the_streak_of_a_replayed_failure() {
-    for (run_length, votes) in [(2, (0, 0)), (3, (1, 0))] {
+    for (streak_length, votes) in [(2, (0, 0)), (3, (1, 0))] {
         let mut monitor = monitor(3);
         monitor.spec.failures = 3.try_into().unwrap();
         let mut world = World::up(monitor);
@@ -340,8 +340,8 @@ fn a_summary_completes_the_streak_of_a_replayed_failure() {
         restarted(&mut world);
         world.on(Input::Replay(&last)).unwrap();
         world.on(Input::Replayed).unwrap();
-        world.summary(0, &down(), 10, run_length, 70, None);
-        assert_eq!(world.votes(), votes, "{run_length} failures");
+        world.summary(0, &down(), 10, streak_length, 70, None);
+        assert_eq!(world.votes(), votes, "{streak_length} failures");
     }
 }
 

@@ -92,8 +92,8 @@ fn an_unconfirmed_failure_keeps_the_previous_status_across_a_restart() {
 
 #[test]
 fn unconfirmed_first_failures_are_not_reported_as_missing_votes() {
-    use crate::fleet::unjudged::outages::Condition;
-    use crate::fleet::unjudged::{Unjudged, Watch, lacks_agents};
+    use crate::fleet::unevaluated::outages::Condition;
+    use crate::fleet::unevaluated::{Unevaluated, Watch, lacks_agents};
 
     let mut world = World::without_results(monitor(3));
     (0..2).for_each(|r| world.report(r, &down()));
@@ -102,7 +102,7 @@ fn unconfirmed_first_failures_are_not_reported_as_missing_votes() {
     assert!(view.reason.starts_with("2 of 3 regions failing since"));
     let has_agent = |it: &Region| *it != region(2);
     assert!(!lacks_agents(&view, has_agent));
-    assert_eq!(Unjudged::find("api", secs(30), &view, has_agent), None);
+    assert_eq!(Unevaluated::find("api", secs(30), &view, has_agent), None);
     let outages = Watch::new(world.now).outages;
     assert_eq!(
         outages.condition(&view, &[region(0), region(1)].into(), world.now),
@@ -278,7 +278,7 @@ fn the_view_shows_every_assigned_region_and_why_it_has_no_vote() {
     let shown: Vec<_> = view
         .regions
         .iter()
-        .map(|r| (r.standing, r.because.as_str()))
+        .map(|r| (r.vote_state, r.no_vote_reason.as_str()))
         .collect();
     assert_eq!(
         shown,

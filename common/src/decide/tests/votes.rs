@@ -125,7 +125,7 @@ fn a_result_with_another_check_hash_is_ignored() {
     let mut world = World::up(monitor(3));
     world.advance(secs(1));
     let mut result = world.result(agent(0, 0), world.now, Run::Slot(world.now), &down());
-    result.meaning.0 ^= 1;
+    result.check_hash.0 ^= 1;
     world.on(Input::Result(&result)).unwrap();
     assert_eq!((world.votes(), world.effects.len()), ((0, 3), 0));
 }
@@ -281,19 +281,23 @@ fn an_up_result_that_only_renews_a_vote_takes_the_fast_path() {
 
 #[test]
 fn a_region_reports_the_duration_of_its_latest_conclusive_check() {
-    let took = |world: &World| world.state.view(world.now).regions[0].took;
+    let reported_duration = |world: &World| world.state.view(world.now).regions[0].duration;
     let mut world = World::up(monitor(3));
     for (outcome, duration, reported) in
         [(Outcome::Up, 2, 2), (down(), 3, 3), (inconclusive(), 4, 3)]
     {
         world.advance(secs(5));
-        world.took = secs(duration);
+        world.duration = secs(duration);
         world.report(0, &outcome);
-        assert_eq!(took(&world), Some(secs(reported)), "{outcome:?}");
+        assert_eq!(
+            reported_duration(&world),
+            Some(secs(reported)),
+            "{outcome:?}"
+        );
     }
     world.advance(secs(20));
     world.summary(0, &Outcome::Up, 1, 2, 10, Some(25));
-    assert_eq!(took(&world), None, "a summary has no duration");
+    assert_eq!(reported_duration(&world), None, "a summary has no duration");
 }
 
 #[test]

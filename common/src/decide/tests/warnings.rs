@@ -5,7 +5,7 @@ use vigilmon_model::monitor::http::DegradedLatency;
 use vigilmon_model::monitor::{DomainDraft, HttpSpec, KindDraft};
 
 use super::*;
-use crate::notify::row::RowState;
+use crate::notify::outbox::OutboxEntryState;
 use crate::notify::testkit;
 use crate::notify::warnings::{fire, plan};
 use crate::warning::{Warning, WarningAbout};
@@ -95,7 +95,7 @@ fn a_slow_site_warns_once_and_clears_once() {
     };
     assert!(matches!(end.about, WarningAbout::DegradedCleared { .. }));
     assert_eq!((end.id, end.seq), (warning.id, 2));
-    assert_eq!(end.told, [channel(2), channel(4)]);
+    assert_eq!(end.notified, [channel(2), channel(4)]);
     let again = world.warnings_during(120, &degraded());
     assert_ne!(again[0].id, warning.id);
 }
@@ -112,9 +112,12 @@ fn a_warning_clears_after_five_intervals_and_at_least_a_minute() {
             world.run_interval(&Outcome::Up);
             assert!(world.now.since(fast) < secs(1000));
         }
-        let took = world.now.since(fast).as_secs();
+        let duration = world.now.since(fast).as_secs();
         let slack = minimum..=minimum + 3 * interval;
-        assert!(slack.contains(&took), "{interval} s: after {took} s");
+        assert!(
+            slack.contains(&duration),
+            "{interval} s: after {duration} s"
+        );
     }
 }
 
@@ -130,25 +133,25 @@ impl World {
 #[test]
 fn the_critical_threshold_uses_the_monitors_severity() {
     let mut world = World::up(latency_monitor());
-    world.took = secs(2);
+    world.duration = secs(2);
     let first = world.warnings_during(120, &degraded());
-    world.took = secs(4);
+    world.duration = secs(4);
     let second = world.warnings_during(300, &degraded());
     assert_eq!((first.len(), second.len()), (1, 1));
     let about = WarningAbout::Degraded { threshold: secs(3) };
     assert_eq!((second[0].about, second[0].seq), (about, 2));
     assert_eq!(second[0].severity, Severity::Critical);
-    world.took = secs(2);
+    world.duration = secs(2);
     assert_eq!(
         world.warnings_during(300, &degraded()),
         [],
         "an improvement raises no warning"
     );
-    world.took = secs(0);
+    world.duration = secs(0);
     assert_eq!(world.warnings_during(600, &Outcome::Up).len(), 1);
 
     let mut world = World::up(latency_monitor());
-    world.took = secs(4);
+    world.duration = secs(4);
     let immediate = world.warnings_during(120, &degraded());
     assert_eq!(immediate.len(), 1);
     assert_eq!(immediate[0].severity, Severity::Critical);
@@ -308,7 +311,7 @@ fn is_sent_after_hold(world: &mut World, warning: &Warning) -> bool {
         &routing,
         world.now,
     );
-    fired.state == RowState::Pending
+    fired.state == OutboxEntryState::Pending
 }
 
 #[test]
@@ -361,7 +364,11 @@ fn a_revocation_in_one_region_warns_once_in_addition_to_the_expiry() {
 fn a_revocation_that_cannot_be_recorded_does_not_warn_with_every_result() {
     let mut world = World::up(monitor(1));
     for days in 0..32 {
-        world.state.durable.warned.tell(world.now + DAY * days, DAY);
+        world
+            .state
+            .durable
+            .warned
+            .record(world.now + DAY * days, DAY);
     }
     (world.certificate, world.revoked_at) = (Some(certificate(200)), Some(world.now - DAY));
     assert_eq!(world.warnings_during(120, &Outcome::Up), []);

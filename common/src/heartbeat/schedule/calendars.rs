@@ -6,7 +6,7 @@
 use vigilmon_model::duration;
 use vigilmon_model::zones;
 
-use super::diagnosis::Spelling;
+use super::diagnosis::SuggestedSchedule;
 use super::parser;
 
 /// The shorthands that systemd defines.
@@ -25,7 +25,7 @@ const SYSTEMD_SHORTHANDS: [(&str, &str); 9] = [
 const WEEKDAYS: [&str; 7] = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 
 /// Converts an `OnCalendar=` value, such as `Mon..Fri *-*-* 02:00:00 Europe/Berlin`.
-pub(super) fn systemd(text: &str) -> Option<Spelling> {
+pub(super) fn systemd(text: &str) -> Option<SuggestedSchedule> {
     let mut words: Vec<&str> = text.split_whitespace().collect();
     if words.is_empty() {
         return None;
@@ -67,7 +67,7 @@ pub(super) fn systemd(text: &str) -> Option<Spelling> {
 }
 
 /// Converts the argument of `cron(…)`: five fields and a year.
-pub(super) fn eventbridge(text: &str) -> Option<Spelling> {
+pub(super) fn eventbridge(text: &str) -> Option<SuggestedSchedule> {
     let words: Vec<&str> = text.split_whitespace().collect();
     let [minute, hour, day, month, weekday, _] = words[..] else {
         return None;
@@ -87,21 +87,21 @@ pub(super) fn eventbridge(text: &str) -> Option<Spelling> {
 }
 
 /// Converts the argument of `rate(…)`, such as `5 minutes`.
-pub(super) fn rate(text: &str) -> Option<Spelling> {
+pub(super) fn rate(text: &str) -> Option<SuggestedSchedule> {
     let every = duration::parse(text).ok()?;
-    Some(Spelling {
+    Some(SuggestedSchedule {
         every: Some(duration::format(every)),
-        ..Spelling::default()
+        ..SuggestedSchedule::default()
     })
 }
 
 /// A suggestion for `fields`, if they form a valid cron expression.
-fn cron_suggestion(fields: &[&str], tz: Option<String>) -> Option<Spelling> {
+fn cron_suggestion(fields: &[&str], tz: Option<String>) -> Option<SuggestedSchedule> {
     let (cron, _) = parser::read_parts(fields).ok()?;
-    Some(Spelling {
+    Some(SuggestedSchedule {
         cron: Some(cron),
         tz,
-        ..Spelling::default()
+        ..SuggestedSchedule::default()
     })
 }
 
@@ -136,7 +136,7 @@ fn field(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn to_flags(spelling: Option<Spelling>) -> String {
+    fn to_flags(spelling: Option<SuggestedSchedule>) -> String {
         spelling.map(|one| one.to_string()).unwrap_or_default()
     }
 

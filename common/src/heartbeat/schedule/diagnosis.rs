@@ -10,7 +10,7 @@ use vigilmon_model::duration;
 use vigilmon_model::text::excerpt;
 use vigilmon_model::zones;
 
-use super::super::is_pasted;
+use super::super::is_paste_artifact;
 use super::calendars;
 use super::parser;
 
@@ -22,7 +22,7 @@ const INTERPRETERS: [&str; 16] = [
 
 /// A suggested schedule, as values for a heartbeat's settings.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Spelling {
+pub struct SuggestedSchedule {
     pub cron: Option<String>,
     pub tz: Option<String>,
     /// The interval.
@@ -34,7 +34,7 @@ pub struct Spelling {
 /// Separates two alternatives.
 const OR: &str = ", or ";
 
-impl fmt::Display for Spelling {
+impl fmt::Display for SuggestedSchedule {
     /// Formats the suggestion as flags: `--cron '0 2 * * *' --tz Europe/Berlin`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let flag = |name: &str, value: &Option<String>, quote: &str| {
@@ -55,7 +55,7 @@ impl fmt::Display for Spelling {
     }
 }
 
-impl Spelling {
+impl SuggestedSchedule {
     /// The prefix of a hint that contains a suggestion.
     pub(in crate::heartbeat) const REMEDY: &str = "use ";
 
@@ -127,12 +127,12 @@ impl Spelling {
 pub(super) struct Diagnosis {
     pub(super) cause: String,
     /// A suggested replacement, if one is known.
-    pub(super) spelling: Option<Spelling>,
+    pub(super) spelling: Option<SuggestedSchedule>,
 }
 
 /// Diagnoses `text`, which the parser rejected with `error`.
 pub(super) fn explain(text: &str, error: String) -> Diagnosis {
-    if let Some(diagnosis) = explain_foreign_syntax(text.trim_matches(is_pasted)) {
+    if let Some(diagnosis) = explain_foreign_syntax(text.trim_matches(is_paste_artifact)) {
         return diagnosis;
     }
     let mut line = Line::default();
@@ -142,9 +142,9 @@ pub(super) fn explain(text: &str, error: String) -> Diagnosis {
         let every = duration::parse(span).ok().map(|_| span.to_owned());
         return Diagnosis {
             cause: "`@every` specifies an interval".to_owned(),
-            spelling: every.map(|every| Spelling {
+            spelling: every.map(|every| SuggestedSchedule {
                 every: Some(every),
-                ..Spelling::default()
+                ..SuggestedSchedule::default()
             }),
         };
     }
@@ -160,19 +160,19 @@ pub(super) fn explain(text: &str, error: String) -> Diagnosis {
         None => {}
     }
     let spelling = match (every, read) {
-        (Some(every), Ok(_)) => Some(Spelling {
+        (Some(every), Ok(_)) => Some(SuggestedSchedule {
             every: Some(every),
-            ..Spelling::default()
+            ..SuggestedSchedule::default()
         }),
-        (None, Ok((cron, _))) => Some(Spelling {
+        (None, Ok((cron, _))) => Some(SuggestedSchedule {
             cron: Some(cron),
             tz: line.time_zone.clone(),
-            ..Spelling::default()
+            ..SuggestedSchedule::default()
         }),
         (_, Err(_)) => None,
     };
     let spelling = match line.without_last {
-        Some(cron) => Some(Spelling {
+        Some(cron) => Some(SuggestedSchedule {
             cron: Some(cron),
             tz: line.time_zone,
             every: None,
@@ -219,14 +219,14 @@ struct Line {
 impl Line {
     /// Strips quotes, variable assignments and a comment, and returns the remaining words.
     fn strip_extras<'a>(&mut self, text: &'a str) -> Vec<&'a str> {
-        let bare = text.trim_matches(is_pasted);
+        let bare = text.trim_matches(is_paste_artifact);
         if bare != text.trim() {
             self.problems.push("it must not include quotes".to_owned());
         }
         let mut words: Vec<&str> = bare.split_whitespace().collect();
         while let Some((name, value)) = words.first().and_then(|word| variable(word)) {
             if matches!(name, "CRON_TZ" | "TZ") {
-                let zone = value.trim_matches(is_pasted);
+                let zone = value.trim_matches(is_paste_artifact);
                 self.problems.push(format!("`{name}=` sets a time zone"));
                 self.time_zone = zones::get(zone).map(|_| zone.to_owned());
             } else {

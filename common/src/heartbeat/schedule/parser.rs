@@ -5,7 +5,7 @@
 //! shortcuts such as `@daily`. A step larger than its field matches only the first value.
 
 use jiff::civil::date;
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::text::excerpt;
 
 use super::diagnosis::{self, Diagnosis};
@@ -71,7 +71,7 @@ pub(super) fn read_parts<T: AsRef<str>>(parts: &[T]) -> Result<(String, Fields),
     let [minute, hour, day, month, weekday] = parts.as_slice() else {
         return Err(format!(
             "it has {} instead of 5",
-            counted(parts.len(), "field")
+            pluralize(parts.len(), "field")
         ));
     };
     let mut fields = Fields {

@@ -1,4 +1,4 @@
-use vigilmon_model::monitor::draft::Known;
+use vigilmon_model::monitor::draft::ValidationContext;
 use vigilmon_model::time::Time;
 
 use super::super::{Cron, HeartbeatDraft};
@@ -25,7 +25,7 @@ fn spec(draft: HeartbeatDraft) -> HeartbeatSpec {
         name: Some("Nightly cleanup.2".to_owned()),
         ..draft
     };
-    named.check(&Known::default()).unwrap()
+    named.check(&ValidationContext::default()).unwrap()
 }
 
 fn cron(expression: &str, tz: &str) -> HeartbeatSpec {

@@ -11,7 +11,7 @@ use super::HeartbeatState;
 use super::format::{at, failure};
 use crate::heartbeat::interface::Effect;
 use crate::heartbeat::{Ping, Signal};
-use crate::incident::{Incident, MonitorFacts};
+use crate::incident::{Incident, MonitorDetails};
 
 impl HeartbeatState {
     /// Updates the open incident's subject, reason, schedule and last ping. Call it before a
@@ -56,11 +56,11 @@ impl HeartbeatState {
         Some((stored, edited))
     }
 
-    pub(super) fn subject(&self) -> MonitorFacts {
-        MonitorFacts {
+    pub(super) fn subject(&self) -> MonitorDetails {
+        MonitorDetails {
             id: self.heartbeat.id,
             name: self.heartbeat.spec.name.as_str().to_owned(),
-            kind: MonitorFacts::HEARTBEAT.to_owned(),
+            kind: MonitorDetails::HEARTBEAT.to_owned(),
             target: String::new(),
             invert: false,
             labels: self.heartbeat.spec.labels.clone(),
@@ -96,7 +96,8 @@ impl HeartbeatState {
         }
         let durable = &self.durable;
         let overrun = durable.runs.iter().rfind(|run| {
-            durable.last_verdict.is_none_or(|at| run.started > at) && self.exceeds_limit(run, now)
+            durable.last_finished_at.is_none_or(|at| run.started > at)
+                && self.exceeds_limit(run, now)
         });
         if let Some(run) = overrun {
             let text = self.overrun_reason(run.rid.as_deref());

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
-use super::expecting::DOWNTIMES_APART;
+use super::expecting::DOWNTIME_GAP_MIN;
 use super::{HeartbeatState, RecordCounter};
 use crate::heartbeat::interface::{Downtime, Effect, Unobserved};
 use crate::heartbeat::{DOWNTIME_SHORT_MAX, MOVED_MAX};
@@ -41,7 +41,7 @@ impl HeartbeatState {
             // ping.
             self.excuse_miss(effects);
         }
-        let (Some(awaited), Some(deadline)) = (self.awaited(), self.deadline()) else {
+        let (Some(awaited), Some(deadline)) = (self.expected_ping(), self.deadline()) else {
             return;
         };
         let counted_from = self.every().map_or(awaited.opens, |e| awaited.due - e);
@@ -66,10 +66,10 @@ impl HeartbeatState {
 
     /// Whether a downtime is too long to extend the deadline by, and therefore excuses a miss.
     pub(super) fn counts_as_long(&self, downtime: Downtime) -> bool {
-        let window = self.awaited().map(|it| it.due.since(it.opens));
+        let window = self.expected_ping().map(|it| it.due.since(it.opens));
         let allowed = self.every().or(window).unwrap_or_default() + self.heartbeat.spec.grace;
         downtime.length() > DOWNTIME_SHORT_MAX
-            || self.durable.moved + downtime.length() > MOVED_MAX.max(allowed / 2)
+            || self.durable.deadline_extension + downtime.length() > MOVED_MAX.max(allowed / 2)
     }
 
     /// Merges downtimes in quick succession, because together they can use up a job's retries.
@@ -90,7 +90,7 @@ impl HeartbeatState {
         if by.is_zero() {
             return;
         }
-        self.durable.moved += by;
+        self.durable.deadline_extension += by;
         self.unsaved = true;
         self.refresh(now, effects);
     }
@@ -106,17 +106,17 @@ impl HeartbeatState {
         let downtimes = self.downtimes_with(downtime);
         let mut has_excused = false;
         for run in self.durable.runs.iter_mut().filter(|run| !run.overrun) {
-            let until = max_run.map(|max_run| run.started + max_run + run.spared);
+            let until = max_run.map(|max_run| run.started + max_run + run.extra_grace);
             if !downtime.touches(run.started, until.unwrap_or(Time::FAR_FUTURE)) {
                 continue;
             }
             if !is_long {
-                run.spared += downtime.length();
+                run.extra_grace += downtime.length();
             } else if downtimes <= EXCUSES_MAX {
                 // Without a limit, a run that is already excused gains nothing.
                 has_excused |= max_run.is_some() || !run.end_may_be_lost;
                 run.end_may_be_lost = true;
-                run.spared = run.spared.max(downtime.to.since(run.started));
+                run.extra_grace = run.extra_grace.max(downtime.to.since(run.started));
             }
             self.unsaved = true;
         }
@@ -135,7 +135,7 @@ impl HeartbeatState {
         self.disruptions().map_or(1, |state| {
             let is_separate = state
                 .downtime
-                .is_none_or(|it| downtime.from > it.to + DOWNTIMES_APART);
+                .is_none_or(|it| downtime.from > it.to + DOWNTIME_GAP_MIN);
             (state.downtimes + u32::from(is_separate)).max(1)
         })
     }
@@ -151,7 +151,7 @@ impl HeartbeatState {
             .and_then(|it| it.downtime)
             .unwrap_or(Downtime {
                 from: run.started,
-                to: run.started + run.spared,
+                to: run.started + run.extra_grace,
                 stepped: Duration::ZERO,
             });
         if self.newest < downtime.to && self.durable.unobserved.is_none() {
@@ -162,7 +162,7 @@ impl HeartbeatState {
             effects.push(Effect::Unobserved);
             // A later downtime can still excuse the next ping.
             self.durable.downtime.take_if(|it| it.to <= downtime.to);
-            self.update_awaited();
+            self.update_expected_ping();
         }
     }
 
@@ -202,11 +202,11 @@ impl HeartbeatState {
         durable.last_success = durable.last_success.map(|at| at.min(now));
         self.newest = self.newest.min(now);
         self.numbers = RecordCounter::default();
-        if let Some(verdict_at) = &mut self.durable.last_verdict {
+        if let Some(verdict_at) = &mut self.durable.last_finished_at {
             // Preserve the order relative to the starts of runs.
             *verdict_at = (*verdict_at - by).min(now);
         }
         self.unsaved = true;
-        self.update_awaited();
+        self.update_expected_ping();
     }
 }

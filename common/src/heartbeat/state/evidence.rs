@@ -9,7 +9,7 @@ use vigilmon_model::time::Time;
 use super::HeartbeatState;
 use super::format::{at, failure, span};
 use super::incident::Cause;
-use crate::heartbeat::interface::HeartbeatFacts;
+use crate::heartbeat::interface::HeartbeatDetails;
 use crate::heartbeat::{HeartbeatStatus, NO_PING, Schedule, Signal, TIMED_RUNS_MAX, UNTRACKED};
 use crate::incident::{Evidence, TransitionKind, UpSpans};
 
@@ -36,21 +36,21 @@ const SECONDS_BELOW: Duration = Duration::from_secs(3600);
 
 impl HeartbeatState {
     pub(super) fn evidence(&self, decision: &Decision<'_>, now: Time) -> Evidence {
-        let (rule, otherwise) = self.describe_decision(decision, now);
+        let (rule, counterfactual) = self.describe_decision(decision, now);
         Evidence {
             rule,
             policy: String::new(),
             required: 0,
-            otherwise,
+            counterfactual,
             regions: Vec::new(),
-            heartbeat: Some(self.facts(decision, now)),
+            heartbeat: Some(self.details(decision, now)),
         }
     }
 
-    fn facts(&self, decision: &Decision<'_>, now: Time) -> HeartbeatFacts {
+    fn details(&self, decision: &Decision<'_>, now: Time) -> HeartbeatDetails {
         let spec = &self.heartbeat.spec;
         let due_at = match decision {
-            Decision::Opened(Cause::Missed) => self.awaited().map(|awaited| awaited.due),
+            Decision::Opened(Cause::Missed) => self.expected_ping().map(|awaited| awaited.due),
             Decision::Opened(Cause::Unfinished { started }) => Some(*started),
             Decision::Opened(_) | Decision::Flapping | Decision::Stable { .. } => None,
             Decision::Recovered { .. }
@@ -83,7 +83,7 @@ impl HeartbeatState {
             | Decision::Paused
             | Decision::Removed => now,
         };
-        HeartbeatFacts {
+        HeartbeatDetails {
             state,
             schedule: spec.schedule.clone(),
             grace: spec.grace,
@@ -181,7 +181,7 @@ impl HeartbeatState {
         let expected = match &self.heartbeat.spec.schedule {
             Schedule::Every(every) => format!("every {}", duration::format(*every)),
             Schedule::Cron(cron) => {
-                let due = self.awaited().map_or(now, |awaited| awaited.due);
+                let due = self.expected_ping().map_or(now, |awaited| awaited.due);
                 format!(
                     "at {} (`{}` in {})",
                     at(due, seconds),
@@ -201,7 +201,7 @@ impl HeartbeatState {
     /// The reason text for missing pings, or for runs that start but never finish.
     pub(super) fn missed_reason(&self) -> String {
         let at = |time| at(time, self.shows_seconds());
-        match (self.durable.last_ping, self.durable.last_verdict) {
+        match (self.durable.last_ping, self.durable.last_finished_at) {
             (Some(_), None) if self.has_only_starts() => {
                 "runs have started, but none has finished yet".to_owned()
             }

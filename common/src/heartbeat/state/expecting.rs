@@ -19,7 +19,7 @@ use crate::heartbeat::interface::{Downtime, Effect, OpenRun, Unobserved};
 use crate::heartbeat::{HeartbeatStatus, Schedule};
 
 /// How long the coordinator must be available for the next downtime to count as another one.
-pub(super) const DOWNTIMES_APART: Duration = Duration::from_mins(5);
+pub(super) const DOWNTIME_GAP_MIN: Duration = Duration::from_mins(5);
 
 /// How long a job that stays silent cannot alert after a forced resolution, however often it should run.
 const MUTED_FOR: Duration = Duration::from_hours(1);
@@ -46,22 +46,22 @@ impl HeartbeatState {
         self.durable.last_success
     }
 
-    pub(super) fn awaited(&self) -> Option<ExpectedPing> {
-        Some(self.awaited).filter(|awaited| *awaited != ExpectedPing::NEVER)
+    pub(super) fn expected_ping(&self) -> Option<ExpectedPing> {
+        Some(self.expected_ping).filter(|awaited| *awaited != ExpectedPing::NEVER)
     }
 
     /// Recalculates the next expected ping.
-    pub(super) fn update_awaited(&mut self) {
+    pub(super) fn update_expected_ping(&mut self) {
         let durable = &self.durable;
         let awaited = durable.anchor.and_then(|anchor| {
             let available_at = durable.unobserved.map_or(anchor, |miss| miss.downtime.to);
-            self.awaited_after(anchor.max(available_at))
+            self.expected_ping_after(anchor.max(available_at))
         });
-        self.awaited = awaited.unwrap_or(ExpectedPing::NEVER);
+        self.expected_ping = awaited.unwrap_or(ExpectedPing::NEVER);
     }
 
     /// The next expected ping, counted from `from`.
-    pub(super) fn awaited_after(&self, from: Time) -> Option<ExpectedPing> {
+    pub(super) fn expected_ping_after(&self, from: Time) -> Option<ExpectedPing> {
         match &self.heartbeat.spec.schedule {
             Schedule::Every(every) => Some(ExpectedPing {
                 opens: from + (*every + self.heartbeat.spec.grace) / 2,
@@ -75,10 +75,10 @@ impl HeartbeatState {
     }
 
     /// Advances to the next expected ping, and discards the previous one's downtime adjustments.
-    pub(super) fn reset_awaited(&mut self) {
-        self.durable.moved = Duration::ZERO;
+    pub(super) fn reset_expected_ping(&mut self) {
+        self.durable.deadline_extension = Duration::ZERO;
         self.durable.downtime = None;
-        self.update_awaited();
+        self.update_expected_ping();
     }
 
     /// Restarts the schedule from `now` if a crash separated an edit from its state update, because
@@ -92,7 +92,7 @@ impl HeartbeatState {
         self.mark_overruns(now);
         if self.durable.anchor.is_some() {
             self.durable.anchor = Some(now);
-            self.durable.moved = Duration::ZERO;
+            self.durable.deadline_extension = Duration::ZERO;
             self.durable.downtime = None;
         } else {
             // The heartbeat was resumed.
@@ -119,14 +119,16 @@ impl HeartbeatState {
 
     /// The end of the expected ping's grace period.
     pub(super) fn deadline(&self) -> Option<Time> {
-        let awaited = self.awaited()?;
-        Some(awaited.due + self.heartbeat.spec.grace + self.durable.moved)
+        let awaited = self.expected_ping()?;
+        Some(awaited.due + self.heartbeat.spec.grace + self.durable.deadline_extension)
     }
 
     /// The time after which the expected ping is late.
     pub(super) fn late_from(&self) -> Option<Time> {
-        let awaited = self.awaited().filter(|_| !self.is_deadline_suspended())?;
-        Some(awaited.due + self.durable.moved)
+        let awaited = self
+            .expected_ping()
+            .filter(|_| !self.is_deadline_suspended())?;
+        Some(awaited.due + self.durable.deadline_extension)
     }
 
     /// The time after which the expected ping is missed: its deadline, plus the run time limit
@@ -134,10 +136,10 @@ impl HeartbeatState {
     pub(super) fn missed_after(&self) -> Option<Time> {
         let running = self.durable.runs.iter().filter(|run| !run.overrun);
         let held = match (
-            running.map(|run| run.spared).max(),
+            running.map(|run| run.extra_grace).max(),
             self.heartbeat.spec.max_run,
         ) {
-            (Some(spared), Some(max_run)) => max_run + spared,
+            (Some(extra_grace), Some(max_run)) => max_run + extra_grace,
             _ => Duration::ZERO,
         };
         let resolved_at = self.durable.incidents.last_ended_at;
@@ -156,7 +158,7 @@ impl HeartbeatState {
     /// The time by which a run must end.
     pub(super) fn run_limit(&self, run: &OpenRun) -> Option<Time> {
         let max_run = self.heartbeat.spec.max_run?;
-        Some(run.started + max_run + run.spared)
+        Some(run.started + max_run + run.extra_grace)
     }
 
     /// The index and deadline of the run that must end first.
@@ -223,7 +225,7 @@ impl HeartbeatState {
         if let Some((at, limit)) = self.first_limit().filter(|(_, limit)| now > *limit) {
             let run = &mut self.durable.runs[at];
             run.overrun = true;
-            if run.told {
+            if run.is_reported {
                 self.unsaved = true;
                 return true;
             }
@@ -248,7 +250,7 @@ impl HeartbeatState {
     /// Marks the missed ping as unobserved if coordinator downtime explains it, or returns `false`.
     pub(super) fn excuse_miss(&mut self, effects: &mut Vec<Effect>) -> bool {
         let downtime = self.durable.downtime.filter(|it| self.counts_as_long(*it));
-        let (Some(awaited), Some(downtime)) = (self.awaited(), downtime) else {
+        let (Some(awaited), Some(downtime)) = (self.expected_ping(), downtime) else {
             return false;
         };
         if self.is_recurring(downtime) {
@@ -260,7 +262,7 @@ impl HeartbeatState {
         });
         self.unsaved = true;
         effects.push(Effect::Unobserved);
-        self.reset_awaited();
+        self.reset_expected_ping();
         true
     }
 
@@ -271,9 +273,12 @@ impl HeartbeatState {
         let Some(previous) = self.durable.unobserved else {
             return false;
         };
-        let first = self.durable.anchor.and_then(|it| self.awaited_after(it));
+        let first = self
+            .durable
+            .anchor
+            .and_then(|it| self.expected_ping_after(it));
         first.is_some_and(|first| first.due < previous.due)
-            && downtime.from > previous.downtime.to + DOWNTIMES_APART
+            && downtime.from > previous.downtime.to + DOWNTIME_GAP_MIN
     }
 
     /// Clears the unobserved miss. Returns whether there was one.

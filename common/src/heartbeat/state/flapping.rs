@@ -39,7 +39,8 @@ impl HeartbeatState {
     pub(super) fn count_failure(&mut self, now: Time) {
         let last = self.disruptions().and_then(|it| it.flapping.changes.last());
         let is_new_run = last.is_none_or(|&at| {
-            now >= at + FAILURES_APART && self.awaited_after(at).is_some_and(|it| now >= it.due)
+            now >= at + FAILURES_APART
+                && self.expected_ping_after(at).is_some_and(|it| now >= it.due)
         });
         if is_new_run && !self.is_in_maintenance {
             let constants = self.constants();
@@ -127,7 +128,7 @@ impl HeartbeatState {
     /// Lets a relapse wait for the next run, unless it was due before the downtime.
     pub(super) fn postpone_relapse(&mut self, downtime: Downtime) {
         if self.relapse_lasts_at() >= Some(downtime.from)
-            && let Some(next) = self.awaited_after(downtime.to)
+            && let Some(next) = self.expected_ping_after(downtime.to)
         {
             let until = next.due + self.constants().relapse_after;
             self.disruptions_mut().postponed_until = Some(until.min(downtime.to + LASTING_RELAPSE));

@@ -43,7 +43,7 @@ impl HeartbeatState {
     /// Opens an incident, or records a relapse during the flapping hold.
     pub(super) fn fail(&mut self, cause: &Cause<'_>, now: Time, effects: &mut Vec<Effect>) {
         let began = match cause {
-            Cause::Missed => self.awaited().map_or(now, |awaited| awaited.due),
+            Cause::Missed => self.expected_ping().map_or(now, |awaited| awaited.due),
             Cause::Unfinished { started } => *started,
             Cause::Failed(ping) => ping.at,
             Cause::Overrun { limit, .. } => *limit,

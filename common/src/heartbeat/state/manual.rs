@@ -9,7 +9,7 @@ use vigilmon_model::time::Time;
 use super::HeartbeatState;
 use super::evidence::Decision;
 use crate::heartbeat::interface::Effect;
-use crate::incident::{ActionKind, Author, Refusal, Resolution};
+use crate::incident::{ActionKind, Author, Rejection, Resolution};
 
 impl HeartbeatState {
     pub(super) fn apply_action(
@@ -18,7 +18,7 @@ impl HeartbeatState {
         action: ActionKind,
         now: Time,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         if let ActionKind::Resolve { force } = action {
             return self.resolve(by, force, now, effects);
         }
@@ -29,7 +29,7 @@ impl HeartbeatState {
             self.forget_relapse();
         }
         let changed = self.durable.incidents.act(by, action, now);
-        effects.push(Effect::Transition(changed.ok_or(Refusal::NotOpen)?));
+        effects.push(Effect::Transition(changed.ok_or(Rejection::NotOpen)?));
         Ok(())
     }
 
@@ -39,18 +39,18 @@ impl HeartbeatState {
         force: bool,
         now: Time,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         self.durable
             .incidents
             .open
             .as_ref()
-            .ok_or(Refusal::NotOpen)?;
+            .ok_or(Rejection::NotOpen)?;
         let author = Author::of(by, "");
         if self.end_hold(author.clone(), now, effects) {
             return Ok(());
         }
         if !force {
-            return Err(Refusal::StillSilent);
+            return Err(Rejection::StillSilent);
         }
         self.mark_overruns(now);
         if self.missed_after().is_some_and(|missed| now > missed) {

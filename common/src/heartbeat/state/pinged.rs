@@ -86,9 +86,9 @@ impl HeartbeatState {
             durable.last_success = Some(previous.map_or(ping.at, |at| at.max(ping.at)));
         }
         let is_result = ping.signal.is_success() || ping.signal.is_failure();
-        let is_latest_result = is_result && durable.last_verdict.is_none_or(|at| ping.at >= at);
+        let is_latest_result = is_result && durable.last_finished_at.is_none_or(|at| ping.at >= at);
         if is_latest_result {
-            durable.last_verdict = Some(ping.at);
+            durable.last_finished_at = Some(ping.at);
             if self.disruptions().is_some_and(|it| it.downtimes > 0) {
                 self.disruptions_mut().downtimes = 0;
             }
@@ -116,13 +116,13 @@ impl HeartbeatState {
         };
         let runs = self.durable.runs.iter().filter(|run| !run.end_may_be_lost);
         runs.map(|run| run.started)
-            .find(|&at| Some(at) > self.durable.last_verdict && !is_additional(at))
+            .find(|&at| Some(at) > self.durable.last_finished_at && !is_additional(at))
     }
 
     /// The run that is expected after the last one with a result.
     fn awaited_after_result(&self) -> Option<ExpectedPing> {
-        let result_at = self.durable.last_verdict?;
-        self.awaited_after(match self.every() {
+        let result_at = self.durable.last_finished_at?;
+        self.expected_ping_after(match self.every() {
             Some(_) => result_at,
             // The result of a long run can fall in the window of the next.
             None => result_at - self.durable.last_run.unwrap_or_default(),
@@ -133,7 +133,7 @@ impl HeartbeatState {
     /// does not cover both.
     fn missed_run(&self, next: &Ping) -> Option<Time> {
         let spec = &self.heartbeat.spec;
-        if spec.max_run.is_some() || !self.can_alert() || next.at < self.awaited()?.opens {
+        if spec.max_run.is_some() || !self.can_alert() || next.at < self.expected_ping()?.opens {
             return None;
         }
         let started = self.unfinished_since()?;
@@ -157,13 +157,13 @@ impl HeartbeatState {
     fn advance_deadline(&mut self, at: Time, was_unobserved: bool) {
         let anchor = self.durable.anchor.map_or(at, |anchor| anchor.max(at));
         self.durable.anchor = Some(anchor);
-        let is_satisfied = match self.awaited() {
+        let is_satisfied = match self.expected_ping() {
             // A cron due time remains pending until a ping falls in its window.
             Some(awaited) if self.every().is_none() => was_unobserved || anchor >= awaited.opens,
             _ => true,
         };
         if is_satisfied {
-            self.reset_awaited();
+            self.reset_expected_ping();
         }
     }
 

@@ -56,10 +56,10 @@ impl HeartbeatState {
             rid,
             n: ping.n,
             started: ping.at,
-            spared: std::time::Duration::ZERO,
+            extra_grace: std::time::Duration::ZERO,
             end_may_be_lost: false,
             overrun: false,
-            told: false,
+            is_reported: false,
         });
         0
     }
@@ -97,7 +97,7 @@ impl HeartbeatState {
             if run.overrun || is_covered && !is_limited || self.is_outdated(run, ping.at) {
                 self.abandon_run(index, ping);
             } else {
-                self.durable.runs[index].told |= is_covered;
+                self.durable.runs[index].is_reported |= is_covered;
             }
         }
     }
@@ -107,8 +107,8 @@ impl HeartbeatState {
         let run = durable.runs.remove(index);
         durable.never_finished += 1;
         let kept = u64::try_from(PINGS_KEPT).unwrap_or(u64::MAX);
-        durable.given_up.retain(|n| n + kept > ping.n);
-        durable.given_up.push(run.n);
+        durable.abandoned_starts.retain(|n| n + kept > ping.n);
+        durable.abandoned_starts.push(run.n);
     }
 
     /// Marks the runs that have exceeded their limit, so that they open no incident later.
@@ -129,7 +129,7 @@ impl HeartbeatState {
         if spec.max_run.is_some() {
             return false;
         }
-        let awaited = self.awaited_after(run.started + run.spared);
+        let awaited = self.expected_ping_after(run.started + run.extra_grace);
         awaited.is_some_and(|awaited| now > awaited.due + spec.grace)
     }
 }

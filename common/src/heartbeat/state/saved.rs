@@ -54,7 +54,7 @@ impl HeartbeatState {
         durable.muted = false;
         self.unsaved |= changes;
         self.unsaved |= self.forget_unobserved(effects);
-        self.reset_awaited();
+        self.reset_expected_ping();
         if self.status != HeartbeatStatus::Paused {
             self.set_status(HeartbeatStatus::Paused, now, effects);
             self.unsaved = true;
@@ -93,7 +93,7 @@ impl HeartbeatState {
         self.durable.muted = false;
         self.forget_unobserved(effects);
         self.unsaved = true;
-        self.reset_awaited();
+        self.reset_expected_ping();
         from
     }
 
@@ -123,7 +123,7 @@ impl HeartbeatState {
             self.mark_overruns(now);
             self.unsaved |= !self.durable.runs.is_empty();
         }
-        self.update_awaited();
+        self.update_expected_ping();
         let is_overdue = self.can_alert() && self.missed_after().is_some_and(|missed| now > missed);
         if was_suspended && is_overdue {
             self.arm(now, effects);

@@ -23,7 +23,7 @@ impl HeartbeatState {
             last_run: durable.last_run,
             runs: self.shown_runs(now),
             never_finished: durable.never_finished,
-            given_up: durable.given_up.clone(),
+            abandoned_starts: durable.abandoned_starts.clone(),
             unobserved: durable.unobserved,
             pings: durable.pings,
             incident: durable.incidents.open.as_ref().map(|incident| incident.id),
@@ -41,7 +41,7 @@ impl HeartbeatState {
 
     /// When the next ping is expected. While one is missing, a cron schedule still has a next time.
     fn displayed_due_time(&self, now: Time) -> Option<Time> {
-        let awaited = self.awaited()?;
+        let awaited = self.expected_ping()?;
         match &self.heartbeat.spec.schedule {
             Schedule::Cron(cron)
                 if (!self.can_alert() || self.durable.muted) && awaited.due < now =>
@@ -99,7 +99,7 @@ impl HeartbeatState {
     fn up_reason(&self, now: Time) -> String {
         let near = |time: Time| near(time, self.shows_seconds(), now);
         if let Some(miss) = &self.durable.unobserved {
-            let next = match self.awaited() {
+            let next = match self.expected_ping() {
                 Some(awaited) => format!("; the next ping is expected by {}", near(awaited.due)),
                 None => String::new(),
             };

@@ -13,7 +13,7 @@ fn missed() -> World {
     world
 }
 
-fn resolve(world: &mut World, force: bool) -> Result<(), Refusal> {
+fn resolve(world: &mut World, force: bool) -> Result<(), Rejection> {
     world.apply(Input::Action(
         "ada".to_owned(),
         ActionKind::Resolve { force },
@@ -46,15 +46,15 @@ fn an_incident_can_be_acknowledged_and_commented_on() {
     let note = String::new();
     assert_eq!(
         world.apply(Input::Action(by, ActionKind::Comment(note))),
-        Err(Refusal::NotOpen)
+        Err(Rejection::NotOpen)
     );
-    assert_eq!(resolve(&mut world, true), Err(Refusal::NotOpen));
+    assert_eq!(resolve(&mut world, true), Err(Rejection::NotOpen));
 }
 
 #[test]
 fn the_next_missed_run_alerts_once_after_a_forced_resolution() {
     let mut world = missed();
-    assert_eq!(resolve(&mut world, false), Err(Refusal::StillSilent));
+    assert_eq!(resolve(&mut world, false), Err(Rejection::StillSilent));
     assert_eq!(world.status(), Down);
     resolve(&mut world, true).unwrap();
     assert_eq!(world.incidents[0].resolution, Some(Resolution::Forced));
@@ -235,7 +235,7 @@ fn evidence_includes_the_rule_and_the_deadline() {
         "no ping for 25h since 2026-11-25 10:00 UTC: expected every 25h"
     );
     assert_eq!(
-        evidence.otherwise,
+        evidence.counterfactual,
         "a ping by 2026-11-26 11:00 UTC would have been on time"
     );
     let facts = evidence.heartbeat.as_ref().unwrap();

@@ -191,7 +191,7 @@ fn a_stored_schedule_keeps_the_name_of_an_unknown_zone_and_uses_utc() {
 #[test]
 fn an_invalid_zone_and_expression_are_both_reported() {
     let wrong = |expression: &str, zone: &str| {
-        let known = vigilmon_model::monitor::draft::Known::default();
+        let known = vigilmon_model::monitor::draft::ValidationContext::default();
         let problems = cron(expression, zone).check(&known).unwrap_err();
         let fields = problems.as_slice().iter().map(|one| one.field.clone());
         fields.collect::<Vec<_>>()
@@ -487,13 +487,13 @@ fn an_unfixable_expression_lists_all_errors_without_a_suggestion() {
 
 #[test]
 fn a_suggestion_is_formatted_as_flags_keys_and_form_fields() {
-    let known = vigilmon_model::monitor::draft::Known::default();
+    let known = vigilmon_model::monitor::draft::ValidationContext::default();
     let remedy = |expression: &str| {
         let problems = cron(expression, "UTC").check(&known).unwrap_err();
         problems.as_slice()[0].remedy.clone()
     };
     let spellings = |remedy: &str| {
-        let spelling = Spelling::of_remedy(remedy).unwrap();
+        let spelling = SuggestedSchedule::of_remedy(remedy).unwrap();
         (spelling.keys(), spelling.fields())
     };
     let line = remedy("CRON_TZ=Europe/Berlin 0 2 * * * root /bin/job");
@@ -510,7 +510,7 @@ fn a_suggestion_is_formatted_as_flags_keys_and_form_fields() {
         spellings(&every),
         ("`every: 5m`".to_owned(), "an interval of 5m".to_owned())
     );
-    assert_eq!(Spelling::of_remedy(&remedy("never")), None);
+    assert_eq!(SuggestedSchedule::of_remedy(&remedy("never")), None);
 }
 
 #[test]

@@ -129,21 +129,23 @@ fn no_scheduler_behavior_causes_a_false_alert() {
         let change = at(change);
         for expression in EXPRESSIONS {
             for behavior in DST_BEHAVIORS {
-                for (early, took) in [(secs(0), secs(0)), (secs(20), secs(0)), (secs(0), mins(9))] {
+                for (early, duration) in
+                    [(secs(0), secs(0)), (secs(20), secs(0)), (secs(0), mins(9))]
+                {
                     let mut world = world(expression, zone, change);
                     for run in runs(expression, zone, behavior, world.now, change + hours(28)) {
-                        world.advance_to(run - early + took);
+                        world.advance_to(run - early + duration);
                         world.success();
                     }
                     let context =
-                        format!("{expression} in {zone}, {behavior:?}, {early:?} {took:?}");
+                        format!("{expression} in {zone}, {behavior:?}, {early:?} {duration:?}");
                     assert!(
                         world.incidents.is_empty(),
                         "{context}: {:?}",
                         world.incidents
                     );
                     let was_late = world.statuses.contains(&HeartbeatStatus::Late);
-                    assert!(took > early || !was_late, "{context}: late");
+                    assert!(duration > early || !was_late, "{context}: late");
                 }
             }
         }

@@ -44,7 +44,7 @@ impl World {
         transitions.filter(|it| it.is_relapse()).count()
     }
 
-    fn operate(&mut self, action: ActionKind) -> Result<(), Refusal> {
+    fn operate(&mut self, action: ActionKind) -> Result<(), Rejection> {
         self.apply(Input::Action("admin".to_owned(), action))
     }
 }
@@ -168,7 +168,7 @@ fn the_hold_can_be_ended_without_force_unless_the_job_is_failing() {
     world.send(Signal::Fail);
     assert_eq!(
         world.operate(ActionKind::Resolve { force: false }),
-        Err(Refusal::StillSilent)
+        Err(Rejection::StillSilent)
     );
     world.success();
     world.operate(ActionKind::Resolve { force: false }).unwrap();

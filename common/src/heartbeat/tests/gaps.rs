@@ -24,7 +24,7 @@ fn gaps(draft: &HeartbeatDraft, steps: &[Step], finish: fn(&mut World)) -> Vec<u
     }
     finish(&mut world);
     let view = world.state.view(world.now);
-    let marks = marks(&pings, &view.given_up);
+    let marks = marks(&pings, &view.abandoned_starts);
     let found = ping_gaps(
         &world.heartbeat,
         &pings,

@@ -229,11 +229,11 @@ fn a_shared_record_marks_no_run() {
     pings.extend(world.group([now(Signal::Start), now(Signal::Success)]));
     pings.sort_by_key(|ping| std::cmp::Reverse((ping.n, ping.seq)));
     pings.dedup_by_key(|ping| ping.n);
-    let took = |(mark, ping): (Mark, &Ping)| (ping.shared, mark.run, mark.never_finished);
+    let duration = |(mark, ping): (Mark, &Ping)| (ping.shared, mark.run, mark.never_finished);
     let marked: Vec<_> = marks(&pings, &[])
         .into_iter()
         .zip(&pings)
-        .map(took)
+        .map(duration)
         .collect();
     let expected = [
         (true, None, false),
@@ -307,7 +307,7 @@ proptest! {
             prop_assert!(kept.n <= seconds * RECORDS_PER_SECOND);
             prop_assert_eq!(kept.last_ping, full.last_ping);
             prop_assert_eq!(kept.last_success, full.last_success);
-            prop_assert_eq!(kept.last_verdict, full.last_verdict);
+            prop_assert_eq!(kept.last_finished_at, full.last_finished_at);
             prop_assert_eq!(kept.anchor, full.anchor);
             if !limited {
                 prop_assert_eq!(thinned.status(), whole.status());

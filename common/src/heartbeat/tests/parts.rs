@@ -54,12 +54,12 @@ fn the_oldest_bodies_are_evicted_at_the_size_limit() {
     bodies.load(
         id(1),
         &[
-            KeptBody {
+            StoredBody {
                 seq: 5,
                 n: 1,
                 size: 400,
             },
-            KeptBody {
+            StoredBody {
                 seq: 9,
                 n: 2,
                 size: 300,

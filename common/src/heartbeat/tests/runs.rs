@@ -417,7 +417,7 @@ fn an_outdated_run_without_a_limit_is_abandoned_when_a_later_one_succeeds() {
     let counted = |world: &World| {
         let view = world.state.view(world.now);
         let open: Vec<u64> = view.runs.iter().map(|run| run.n).collect();
-        (view.never_finished, view.given_up, open)
+        (view.never_finished, view.abandoned_starts, open)
     };
     world.send_for_run(Signal::Start, Some("k1"));
     world.advance(hours(24));
@@ -459,10 +459,10 @@ fn every_abandoned_run_is_marked_at_its_start() {
         world.send_for_run(Signal::Start, Some(&format!("r{n}")));
     }
     world.send_for_run(Signal::Start, Some("r5"));
-    let given_up = |world: &World| {
+    let abandoned_starts = |world: &World| {
         let view = world.state.view(world.now);
         let pings: Vec<Ping> = world.log.iter().rev().cloned().collect();
-        let marks = marks(&pings, &view.given_up);
+        let marks = marks(&pings, &view.abandoned_starts);
         let all = pings.iter().zip(marks);
         let marked = all.filter(|(_, mark)| mark.never_finished);
         let mut marked: Vec<u64> = marked.map(|(ping, _)| ping.n).collect();
@@ -470,10 +470,10 @@ fn every_abandoned_run_is_marked_at_its_start() {
         assert_eq!(u64::try_from(marked.len()).unwrap(), view.never_finished);
         marked
     };
-    assert_eq!(given_up(&world), [1, 2, 6]);
+    assert_eq!(abandoned_starts(&world), [1, 2, 6]);
     // A late end ping does not match an abandoned run.
     world.send_for_run(Signal::Success, Some("r0"));
-    assert_eq!(given_up(&world), [1, 2, 6]);
+    assert_eq!(abandoned_starts(&world), [1, 2, 6]);
     world.send_for_run(Signal::Success, Some("r5"));
     assert_eq!(world.state.view(world.now).runs.len(), RUNS_MAX - 1);
     // Abandoned runs are forgotten once their start pings are no longer retained.
@@ -482,8 +482,8 @@ fn every_abandoned_run_is_marked_at_its_start() {
         world.send_for_run(Signal::Start, Some(&format!("s{n}")));
     }
     let view = world.state.view(world.now);
-    assert_eq!(view.given_up.len(), PINGS_KEPT - RUNS_MAX);
-    assert!(view.given_up.iter().all(|n| n + 100 > view.pings));
+    assert_eq!(view.abandoned_starts.len(), PINGS_KEPT - RUNS_MAX);
+    assert!(view.abandoned_starts.iter().all(|n| n + 100 > view.pings));
 }
 
 #[test]

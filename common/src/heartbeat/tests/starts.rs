@@ -70,8 +70,11 @@ fn a_job_that_only_ever_starts_is_missed_one_interval_later() {
             0 => ": expected every 1h",
             _ => ": expected every 1h, grace period 10m",
         }));
-        let otherwise = "a completion ping by 2026-11-25 0";
-        assert!(evidence.otherwise.starts_with(otherwise), "{evidence:?}");
+        let counterfactual = "a completion ping by 2026-11-25 0";
+        assert!(
+            evidence.counterfactual.starts_with(counterfactual),
+            "{evidence:?}"
+        );
         world.start_run(rids, run);
         assert_eq!(world.status(), Down);
         world.finish_run(rids, run);

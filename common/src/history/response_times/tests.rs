@@ -13,7 +13,7 @@ fn timing(agent: u8, slot: i64, took_ms: u64) -> Timing {
         region: region("eu-west"),
         started: Time::from_secs(slot),
         outcome: OutcomeKind::Up,
-        took: Duration::from_millis(took_ms),
+        duration: Duration::from_millis(took_ms),
         phases: Phases {
             connect: Some(Duration::from_millis(took_ms / 2)),
             ..Phases::default()
@@ -79,7 +79,7 @@ fn a_repeated_result_counts_once_and_at_its_first_start() {
     again.started = Time::from_secs(3601);
     let results = vec![again, timing(1, 3599, 80), timing(2, 3599, 90)];
     let mut points = Points::new();
-    summarise(results, HOUR, &mut points);
+    summarize(results, HOUR, &mut points);
     let summary = &points[&(region("eu-west"), Time::EPOCH)];
     assert_eq!((points.len(), summary.up), (1, 2));
 }
@@ -91,10 +91,10 @@ fn failures_are_counted_but_have_no_response_time() {
     let mut slow = timing(1, 120, 300);
     slow.outcome = OutcomeKind::Degraded;
     let mut points = Points::new();
-    summarise(vec![timing(1, 0, 100), failed, slow], HOUR, &mut points);
+    summarize(vec![timing(1, 0, 100), failed, slow], HOUR, &mut points);
     let summary = points.into_values().next().unwrap();
     assert_eq!((summary.up, summary.degraded, summary.down), (1, 1, 1));
-    assert_eq!(summary.took.count(), 2);
+    assert_eq!(summary.duration.count(), 2);
     assert_eq!(summary.phases().connect, Some(Duration::from_millis(100)));
     assert_eq!(summary.phases().dns, None);
 }

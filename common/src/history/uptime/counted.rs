@@ -50,7 +50,7 @@ mod tests {
     use vigilmon_model::id::IncidentId;
 
     use super::*;
-    use crate::uptime::{Judged, Mark, Marked, Span, Spans, UptimeLog};
+    use crate::uptime::{Evaluable, MarkState, Span, Spans, UptimeLog, UptimeMark};
 
     const ID: MonitorId = MonitorId::from_bytes([1; 16]);
 
@@ -70,11 +70,11 @@ mod tests {
             from: at(from),
             to: at(to),
         };
-        let down = |number| Marked::Down(ID, IncidentId::from_bytes([number; 16]));
+        let down = |number| MarkState::Down(ID, IncidentId::from_bytes([number; 16]));
         let mut log = UptimeLog::default();
-        for (what, from, to) in [
-            (Marked::Running, 0, Some(500)),
-            (Marked::Running, 520, Some(1000)),
+        for (state, from, to) in [
+            (MarkState::Running, 0, Some(500)),
+            (MarkState::Running, 520, Some(1000)),
             (down(1), 10, Some(20)),
             (down(2), 90, Some(130)),
             // Overlaps the previous incident.
@@ -88,11 +88,11 @@ mod tests {
             (down(7), 880, None),
         ] {
             let (from, to) = (at(from), to.map(at));
-            log.take(&Mark { what, from, to });
+            log.take(&UptimeMark { state, from, to });
         }
         let maintenance = |_: MonitorId| Spans::from_iter([span(200, 250), span(300, 310)]);
         let log = log.at(at(1000)).excluding(&maintenance);
-        let outages = log.counted_outages(ID, at(0), Judged::Yes, span(100, 900));
+        let outages = log.counted_outages(ID, at(0), Evaluable::Yes, span(100, 900));
         let expected = [
             outage(90, Some(130), 30),
             outage(120, Some(150), 20),
@@ -101,7 +101,7 @@ mod tests {
             outage(880, None, 20),
         ];
         assert_eq!(outages, expected);
-        let [uptime] = log.of(ID, at(0), Judged::Yes, [span(100, 900)]);
+        let [uptime] = log.of(ID, at(0), Evaluable::Yes, [span(100, 900)]);
         assert_eq!((uptime.outages, uptime.down.as_secs()), (5, 120));
     }
 

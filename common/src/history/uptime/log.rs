@@ -11,7 +11,7 @@ use vigilmon_model::time::Time;
 use super::jump::{ClockJump, JUMP_MIN, is_jump};
 use super::outage_list::OutageList;
 use super::{
-    DAY, IN_MEMORY, MARK_EVERY, Mark, Marked, RUNNING_MAX, Span, Spans, UptimeAt, outages,
+    DAY, IN_MEMORY, MARK_EVERY, MarkState, RUNNING_MAX, Span, Spans, UptimeAt, UptimeMark, outages,
 };
 use crate::incident::{Incident, Subject};
 
@@ -42,7 +42,7 @@ pub(super) struct MonitorHistory {
 
 /// Whether a monitor or heartbeat can currently be evaluated.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Judged {
+pub enum Evaluable {
     Yes,
     /// Not evaluated since this time.
     NotSince(Time),
@@ -50,15 +50,15 @@ pub enum Judged {
 
 impl UptimeLog {
     /// Applies a stored mark. Idempotent.
-    pub fn take(&mut self, mark: &Mark) {
-        let Mark { what, from, to } = *mark;
+    pub fn take(&mut self, mark: &UptimeMark) {
+        let UptimeMark { state, from, to } = *mark;
         let span = to.map(|to| Span { from, to });
-        match what {
-            Marked::Running => match span {
+        match state {
+            MarkState::Running => match span {
                 Some(span) => self.ran.add(span),
                 None => self.clock_reading = Some(from),
             },
-            Marked::Unjudged(id) => {
+            MarkState::Unevaluated(id) => {
                 let history = self.histories.entry(id).or_default();
                 match span {
                     None => history.unevaluated_since = Some(from),
@@ -69,7 +69,7 @@ impl UptimeLog {
                     }
                 }
             }
-            Marked::Down(id, incident) => {
+            MarkState::Down(id, incident) => {
                 let history = self.histories.entry(id).or_default();
                 history.outages.insert(from, incident, to);
             }
@@ -92,7 +92,7 @@ impl UptimeLog {
     /// The marks for the current minute. Store them, then pass them to [`Self::marked`]. `all` must
     /// contain every existing monitor and heartbeat.
     #[must_use]
-    pub fn marks(&self, all: &HashMap<MonitorId, Judged>, now: Time) -> Vec<Mark> {
+    pub fn marks(&self, all: &HashMap<MonitorId, Evaluable>, now: Time) -> Vec<UptimeMark> {
         let mut marks = vec![self.running_mark(now)];
         marks.extend(
             all.iter()
@@ -103,7 +103,7 @@ impl UptimeLog {
                 .filter_map(|(id, evaluation)| self.change(*id, *evaluation, now)),
         );
         let removed = self.histories.keys().filter(|id| !all.contains_key(id));
-        marks.extend(removed.filter_map(|id| self.change(*id, Judged::Yes, now)));
+        marks.extend(removed.filter_map(|id| self.change(*id, Evaluable::Yes, now)));
         marks
     }
 
@@ -137,18 +137,22 @@ impl UptimeLog {
     /// The marks that split every unevaluated period at a jump. Store them, then pass them to
     /// [`Self::jumped`]. A period does not continue if `all` shows that it is over.
     #[must_use]
-    pub fn jump_marks(&self, all: &HashMap<MonitorId, Judged>, jump: ClockJump) -> Vec<Mark> {
+    pub fn jump_marks(
+        &self,
+        all: &HashMap<MonitorId, Evaluable>,
+        jump: ClockJump,
+    ) -> Vec<UptimeMark> {
         let mut marks = Vec::new();
         for (id, history) in &self.histories {
             let Some(since) = history.unevaluated_since else {
                 continue;
             };
-            if self.last.is_some() && all.get(id) == Some(&Judged::Yes) {
-                marks.extend(self.change(*id, Judged::Yes, jump.from));
+            if self.last.is_some() && all.get(id) == Some(&Evaluable::Yes) {
+                marks.extend(self.change(*id, Evaluable::Yes, jump.from));
                 continue;
             }
-            let what = Marked::Unjudged(*id);
-            let mark = |from, to| Mark { what, from, to };
+            let state = MarkState::Unevaluated(*id);
+            let mark = |from, to| UptimeMark { state, from, to };
             marks.extend([
                 mark(since, Some(jump.from)),
                 // The rest of that minute is marked as running. This is a mark of its own, because
@@ -158,13 +162,13 @@ impl UptimeLog {
             ]);
         }
         // The same order in every run.
-        marks.sort_by_key(|mark| mark.what);
-        marks.push(Mark::clock_reading(jump.to));
+        marks.sort_by_key(|mark| mark.state);
+        marks.push(UptimeMark::clock_reading(jump.to));
         marks
     }
 
     /// Applies the stored result of [`Self::jump_marks`].
-    pub fn jumped(&mut self, marks: &[Mark], jump: ClockJump) {
+    pub fn jumped(&mut self, marks: &[UptimeMark], jump: ClockJump) {
         marks.iter().for_each(|mark| self.take(mark));
         self.last = self.last.map(|_| jump.to);
         self.jump = Some(jump);
@@ -182,15 +186,19 @@ impl UptimeLog {
     }
 
     /// The part before the last jump of an unevaluated period that began too late to be marked.
-    pub(super) fn unmarked_before_jump(&self, id: MonitorId, evaluation: Judged) -> Option<Mark> {
-        let (jump, Judged::NotSince(from)) = (self.jump?, evaluation) else {
+    pub(super) fn unmarked_before_jump(
+        &self,
+        id: MonitorId,
+        evaluation: Evaluable,
+    ) -> Option<UptimeMark> {
+        let (jump, Evaluable::NotSince(from)) = (self.jump?, evaluation) else {
             return None;
         };
         let history = self.histories.get(&id);
         let is_marked = history.is_some_and(|it| it.unevaluated_since.is_some());
         let is_recent = (jump.from - JUMP_MIN..jump.from).contains(&from);
-        (is_recent && !is_marked).then_some(Mark {
-            what: Marked::Unjudged(id),
+        (is_recent && !is_marked).then_some(UptimeMark {
+            state: MarkState::Unevaluated(id),
             from,
             to: Some(jump.from),
         })
@@ -199,13 +207,13 @@ impl UptimeLog {
     /// The marks to store at shutdown: the end of each unevaluated period that ended after the
     /// last mark.
     #[must_use]
-    pub fn closing_marks(&self, all: &HashMap<MonitorId, Judged>) -> Vec<Mark> {
+    pub fn closing_marks(&self, all: &HashMap<MonitorId, Evaluable>) -> Vec<UptimeMark> {
         let Some(last) = self.last else {
             return Vec::new();
         };
         let evaluated = all
             .iter()
-            .filter(|(_, evaluation)| **evaluation == Judged::Yes);
+            .filter(|(_, evaluation)| **evaluation == Evaluable::Yes);
         evaluated
             .filter_map(|(id, evaluation)| self.change(*id, *evaluation, last))
             .collect()
@@ -213,7 +221,7 @@ impl UptimeLog {
 
     /// Applies the stored result of [`Self::marks`], and prunes removed monitors and expired
     /// history.
-    pub fn marked(&mut self, marks: &[Mark], all: &HashMap<MonitorId, Judged>, now: Time) {
+    pub fn marked(&mut self, marks: &[UptimeMark], all: &HashMap<MonitorId, Evaluable>, now: Time) {
         self.advance(marks, now);
         let oldest = now - IN_MEMORY;
         self.histories.retain(|id, history| {
@@ -227,7 +235,7 @@ impl UptimeLog {
     }
 
     /// Like [`Self::marked`], but does not prune the histories of monitors.
-    pub fn advance(&mut self, marks: &[Mark], now: Time) {
+    pub fn advance(&mut self, marks: &[UptimeMark], now: Time) {
         for mark in marks {
             self.take(mark);
         }
@@ -239,7 +247,7 @@ impl UptimeLog {
     /// The current hour's `Running` mark, extended to include the current minute. It is the only
     /// result of [`Self::marks`] if `all` has not changed since the last call.
     #[must_use]
-    pub fn running_mark(&self, now: Time) -> Mark {
+    pub fn running_mark(&self, now: Time) -> UptimeMark {
         let minute = minute(now);
         let mut ran = Span {
             from: minute,
@@ -250,19 +258,24 @@ impl UptimeLog {
             ran.from = before.from.max(hour);
             ran.to = before.to.min(hour + RUNNING_MAX).max(ran.to);
         }
-        Mark {
-            what: Marked::Running,
+        UptimeMark {
+            state: MarkState::Running,
             from: ran.from,
             to: Some(ran.to),
         }
     }
 
     /// The mark that starts or ends an unevaluated period, if the monitor's state has changed.
-    pub(super) fn change(&self, id: MonitorId, evaluation: Judged, now: Time) -> Option<Mark> {
+    pub(super) fn change(
+        &self,
+        id: MonitorId,
+        evaluation: Evaluable,
+        now: Time,
+    ) -> Option<UptimeMark> {
         let history = self.histories.get(&id);
         let known = history.and_then(|history| history.unevaluated_since);
         let (from, to) = match (known, evaluation) {
-            (Some(since), Judged::Yes) => {
+            (Some(since), Evaluable::Yes) => {
                 // Evaluation resumed after the last mark. Assume the earliest time, so that no
                 // downtime is missed.
                 let last = self.last.filter(|last| *last <= now).unwrap_or(now);
@@ -272,7 +285,7 @@ impl UptimeLog {
                 let start = starts.find(|from| (since..last).contains(from));
                 (since, Some(start.unwrap_or(last.max(since))))
             }
-            (None, Judged::NotSince(since)) => {
+            (None, Evaluable::NotSince(since)) => {
                 // At the last mark, the monitor was evaluated or did not exist.
                 // A stored status can be older than that, and date from another clock.
                 let before_start = self.clock_reading.map(|at| at - JUMP_MIN);
@@ -280,10 +293,10 @@ impl UptimeLog {
                 let last = last.unwrap_or(since);
                 (since.max(last).min(now), None)
             }
-            (Some(_), Judged::NotSince(_)) | (None, Judged::Yes) => return None,
+            (Some(_), Evaluable::NotSince(_)) | (None, Evaluable::Yes) => return None,
         };
-        let what = Marked::Unjudged(id);
-        Some(Mark { what, from, to })
+        let state = MarkState::Unevaluated(id);
+        Some(UptimeMark { state, from, to })
     }
 
     /// A copy that contains only these monitors and heartbeats.
@@ -299,7 +312,7 @@ impl UptimeLog {
 
     /// A copy that also includes older marks.
     #[must_use]
-    pub fn with(&self, older: &[Mark]) -> Self {
+    pub fn with(&self, older: &[UptimeMark]) -> Self {
         let mut log = self.clone();
         older.iter().for_each(|mark| log.take(mark));
         log

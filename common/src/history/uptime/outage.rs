@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
-use super::{Mark, Marked, Span};
+use super::{MarkState, Span, UptimeMark};
 use crate::decide::Constants;
 use crate::incident::{Incident, Scope, Subject, TransitionKind};
 
 /// The periods in which an incident was global, excluding temporary recoveries and the time that
 /// clock jumps skipped. An ongoing period has no end. System incidents and incoming alerts have no outages.
 #[must_use]
-pub fn outages(incident: &Incident) -> Vec<Mark> {
+pub fn outages(incident: &Incident) -> Vec<UptimeMark> {
     let facts = match &incident.subject {
         Subject::Monitor(facts) if !facts.is_incoming() => facts,
         Subject::Monitor(_) | Subject::System(_) => return Vec::new(),
@@ -30,8 +30,8 @@ pub fn outages(incident: &Incident) -> Vec<Mark> {
             (from + Duration::from_millis(is_taken.into()), None)
         }));
     }
-    let mark = |(from, to)| Mark {
-        what: Marked::Down(facts.id, incident.id),
+    let mark = |(from, to)| UptimeMark {
+        state: MarkState::Down(facts.id, incident.id),
         from,
         to,
     };

@@ -9,8 +9,8 @@ use vigilmon_model::time::Time;
 
 use super::jump::JUMP_MIN;
 use super::{
-    CountedOutage, DAY, Daily, Judged, MARK_EVERY, Mark, Outage, OutagePeriod, Span, Spans,
-    Timeline, Uptime, UptimeLog,
+    CountedOutage, DAY, Daily, Evaluable, MARK_EVERY, Outage, OutagePeriod, Span, Spans, Timeline,
+    Uptime, UptimeLog, UptimeMark,
 };
 
 pub(super) mod components;
@@ -53,7 +53,7 @@ impl<'a> UptimeAt<'a> {
         &self,
         id: MonitorId,
         created: Time,
-        evaluation: Judged,
+        evaluation: Evaluable,
         spans: [Span; N],
     ) -> [Uptime; N] {
         let view = self.monitor_view(id, created, evaluation);
@@ -66,7 +66,7 @@ impl<'a> UptimeAt<'a> {
         &self,
         id: MonitorId,
         created: Time,
-        evaluation: Judged,
+        evaluation: Evaluable,
         span: Span,
     ) -> Vec<CountedOutage> {
         let view = self.monitor_view(id, created, evaluation);
@@ -98,7 +98,7 @@ impl<'a> UptimeAt<'a> {
         &self,
         id: MonitorId,
         created: Time,
-        evaluation: Judged,
+        evaluation: Evaluable,
         window: Span,
     ) -> Timeline {
         let view = self.monitor_view(id, created, evaluation);
@@ -113,7 +113,7 @@ impl<'a> UptimeAt<'a> {
         }
     }
 
-    fn monitor_view(&self, id: MonitorId, created: Time, evaluation: Judged) -> MonitorView {
+    fn monitor_view(&self, id: MonitorId, created: Time, evaluation: Evaluable) -> MonitorView {
         let now = self.now;
         // The clock was ahead at the creation, or is behind now. Outages must count in either case.
         let created = if created > now + JUMP_MIN {
@@ -128,13 +128,13 @@ impl<'a> UptimeAt<'a> {
         let since = history.and_then(|history| history.unevaluated_since);
         let open = since.map(|from| Span { from, to: now });
         let change = self.log.change(id, evaluation, now);
-        let change = change.map(|Mark { from, to, .. }| Span {
+        let change = change.map(|UptimeMark { from, to, .. }| Span {
             from,
             to: to.unwrap_or(now),
         });
         let current = change.or(open);
         current.into_iter().for_each(|span| unevaluated.add(span));
-        if let Some(Mark {
+        if let Some(UptimeMark {
             from, to: Some(to), ..
         }) = self.log.unmarked_before_jump(id, evaluation)
         {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
-use crate::uptime::{Mark, Marked};
+use crate::uptime::{MarkState, UptimeMark};
 
 /// A clock change or a downtime longer than this is a jump.
 pub const CLOCK_JUMP: Duration = Duration::from_hours(1);
@@ -37,7 +37,7 @@ impl RetentionClock {
     /// Finds the jumps of earlier runs in their uptime marks, so that a restart neither hides a
     /// jump nor resets the wait. Older marks can be omitted if [`Self::is_covered_by`] the rest.
     #[must_use]
-    pub fn new(marks: &[Mark], now: Time, monotonic: Duration) -> Self {
+    pub fn new(marks: &[UptimeMark], now: Time, monotonic: Duration) -> Self {
         Self {
             last: (now, monotonic),
             holds: scan(marks, now, monotonic).0,
@@ -46,7 +46,7 @@ impl RetentionClock {
 
     /// Whether the marks contain enough running time that older ones do not matter.
     #[must_use]
-    pub fn is_covered_by(marks: &[Mark], now: Time) -> bool {
+    pub fn is_covered_by(marks: &[UptimeMark], now: Time) -> bool {
         scan(marks, now, Duration::ZERO).1 >= HOLD
     }
 
@@ -67,8 +67,8 @@ impl RetentionClock {
 }
 
 /// Walks back from `now` through [`HOLD`] of running time. Returns the jumps and the time covered.
-fn scan(marks: &[Mark], now: Time, monotonic: Duration) -> (Vec<Hold>, Duration) {
-    let running = marks.iter().filter(|mark| mark.what == Marked::Running);
+fn scan(marks: &[UptimeMark], now: Time, monotonic: Duration) -> (Vec<Hold>, Duration) {
+    let running = marks.iter().filter(|mark| mark.state == MarkState::Running);
     let mut spans: Vec<_> = running
         .filter_map(|mark| Some((mark.from, mark.to?)))
         .collect();
@@ -105,9 +105,9 @@ mod tests {
         Time::from_secs(1_780_000_000) + hours(hour)
     }
 
-    fn ran(from: u64, to: u64) -> Mark {
-        Mark {
-            what: Marked::Running,
+    fn ran(from: u64, to: u64) -> UptimeMark {
+        UptimeMark {
+            state: MarkState::Running,
             from: at(from),
             to: Some(at(to)),
         }

@@ -9,7 +9,7 @@ use vigilmon_model::outcome::{Reason, ReasonCode};
 
 use super::*;
 use crate::incident::{
-    ActionKind, Incident, IncidentLog, MonitorFacts, Resolution, Scope, Subject, SystemFacts,
+    ActionKind, Incident, IncidentLog, MonitorDetails, Resolution, Scope, Subject, SystemDetails,
     TransitionKind,
 };
 
@@ -39,7 +39,7 @@ fn incident(scope: Scope, number: u64, started: Time, now: Time) -> Incident {
         IncidentId::from_bytes(id),
         scope,
         Severity::Critical,
-        Subject::Monitor(MonitorFacts {
+        Subject::Monitor(MonitorDetails {
             id: ID,
             name: "api".to_owned(),
             kind: "http".to_owned(),
@@ -102,8 +102,8 @@ fn only_the_global_periods_of_an_incident_are_downtime() {
 #[test]
 fn a_system_incident_is_no_outage() {
     let mut system = incident(Scope::Global, 1, at(0), at(0));
-    system.subject = Subject::System(SystemFacts {
-        about: "us-east".to_owned(),
+    system.subject = Subject::System(SystemDetails {
+        resource: "us-east".to_owned(),
         summary: String::new(),
         affected: Vec::new(),
         project: Default::default(),
@@ -122,7 +122,7 @@ fn without_marks_there_is_no_uptime_but_incidents_are_counted() {
         from: at(0),
         to: at(3600),
     };
-    let [uptime] = log.at(at(3600)).of(ID, at(0), Judged::Yes, [span]);
+    let [uptime] = log.at(at(3600)).of(ID, at(0), Evaluable::Yes, [span]);
     assert_eq!((uptime.uptime(), uptime.outages), (None, 1));
     assert_eq!(uptime.coverage().unwrap().to_string(), "0.00%");
 }
@@ -140,7 +140,7 @@ fn an_outage_of_a_monitor_added_while_marks_are_stored_is_kept() {
         from: at(0),
         to: at(30),
     };
-    let [uptime] = log.at(at(30)).of(ID, at(0), Judged::Yes, [span]);
+    let [uptime] = log.at(at(30)).of(ID, at(0), Evaluable::Yes, [span]);
     assert_eq!((uptime.down, uptime.outages), (span.length(), 1));
 }
 
@@ -149,7 +149,7 @@ fn a_monitor_that_was_never_evaluated_has_no_uptime() {
     let mut log = UptimeLog::default();
     let nothing = HashMap::new();
     log.marked(&log.marks(&nothing, at(0)), &nothing, at(0));
-    let new = HashMap::from([(ID, Judged::NotSince(at(7)))]);
+    let new = HashMap::from([(ID, Evaluable::NotSince(at(7)))]);
     for second in [8, 50, 110, 200] {
         let span = Span {
             from: at(0),
@@ -171,8 +171,8 @@ fn the_time_between_creation_and_the_first_status_is_not_observed() {
             from: at(0),
             to: at(20),
         };
-        let judged = Judged::NotSince(at(7) + unknown_after);
-        let [uptime] = log.at(at(20)).of(ID, at(7), judged, [span]);
+        let evaluable = Evaluable::NotSince(at(7) + unknown_after);
+        let [uptime] = log.at(at(20)).of(ID, at(7), evaluable, [span]);
         uptime.uptime()
     };
     assert_eq!(figure(Duration::from_millis(2)), None);
@@ -190,7 +190,7 @@ fn a_new_monitor_has_no_uptime_in_the_millisecond_of_its_first_status() {
         from: at(0),
         to: now,
     };
-    let [uptime] = log.at(now).of(ID, at(7), Judged::NotSince(now), [span]);
+    let [uptime] = log.at(now).of(ID, at(7), Evaluable::NotSince(now), [span]);
     assert_eq!(uptime.uptime(), None);
 }
 
@@ -202,7 +202,7 @@ fn paused_monitors_are_marked_only_once() {
         MonitorId::from_bytes(bytes)
     };
     let mut all: HashMap<_, _> = (0..10_000)
-        .map(|n| (id(n), Judged::NotSince(at(0))))
+        .map(|n| (id(n), Evaluable::NotSince(at(0))))
         .collect();
     let mut log = UptimeLog::default();
     let mut mark = |all: &HashMap<_, _>, second| {
@@ -227,7 +227,7 @@ enum Event {
     /// Advances time by this many seconds.
     Pass(u64),
     /// Sets whether the monitor can be evaluated.
-    Judge(bool),
+    Evaluate(bool),
     /// Opens a global (`true`) or regional incident that started this many seconds ago.
     Open(bool, u64),
     /// The incident widens or narrows.
@@ -241,7 +241,7 @@ enum Event {
 fn event() -> impl Strategy<Value = Event> {
     prop_oneof![
         8 => prop_oneof![1..90_u64, 1..900_u64].prop_map(Event::Pass),
-        2 => any::<bool>().prop_map(Event::Judge),
+        2 => any::<bool>().prop_map(Event::Evaluate),
         3 => (prop::bool::weighted(0.7), 0..20_u64).prop_map(|(global, ago)| Event::Open(global, ago)),
         2 => (0..70_u64).prop_map(Event::Rescope),
         3 => (0..20_u64).prop_map(Event::Close),
@@ -256,13 +256,13 @@ fn event() -> impl Strategy<Value = Event> {
 struct World {
     log: UptimeLog,
     windows: Windows,
-    stored: Vec<Mark>,
+    stored: Vec<UptimeMark>,
     incidents: IncidentLog,
     /// Resolved incidents that are still in the state store.
     closed: Vec<Incident>,
     now: u64,
-    judged: bool,
-    unjudged_since: u64,
+    evaluable: bool,
+    unevaluated_since: u64,
     /// The number of coordinator restarts.
     starts: u32,
     marks_from: u64,
@@ -288,20 +288,20 @@ impl World {
         (BEGIN + second) / 60
     }
 
-    fn evaluation_state(&self) -> Judged {
-        match self.judged {
-            true => Judged::Yes,
-            false => Judged::NotSince(self.at(self.unjudged_since)),
+    fn evaluation_state(&self) -> Evaluable {
+        match self.evaluable {
+            true => Evaluable::Yes,
+            false => Evaluable::NotSince(self.at(self.unevaluated_since)),
         }
     }
 
-    fn set_evaluated(&mut self, judged: bool) {
-        if judged == self.judged {
+    fn set_evaluated(&mut self, evaluable: bool) {
+        if evaluable == self.evaluable {
             return;
         }
-        self.judged = judged;
-        self.unjudged_since = self.now;
-        match judged {
+        self.evaluable = evaluable;
+        self.unevaluated_since = self.now;
+        match evaluable {
             true => self.unevaluated_periods.last_mut().unwrap().1 = Some(self.now),
             false => self.unevaluated_periods.push((self.now, None)),
         }
@@ -321,7 +321,7 @@ impl World {
             for mark in &marks {
                 // An open-ended mark is replaced when it ends.
                 self.stored
-                    .retain(|one| one.what != mark.what || one.to.is_some());
+                    .retain(|one| one.state != mark.state || one.to.is_some());
                 self.stored.push(*mark);
             }
             self.log.marked(&marks, &all, now);
@@ -342,7 +342,7 @@ impl World {
         let now = self.at(self.now);
         match *event {
             Event::Pass(seconds) => (0..seconds).for_each(|_| self.second()),
-            Event::Judge(judged) => self.set_evaluated(judged),
+            Event::Evaluate(evaluable) => self.set_evaluated(evaluable),
             Event::Open(global, ago) if self.incidents.open.is_none() => {
                 let began = since(self, ago);
                 let scope = if global {
@@ -425,11 +425,11 @@ impl World {
     fn observed(&self) -> Vec<u64> {
         let minutes: BTreeSet<u64> = self.marks.iter().map(|(at, _)| Self::minute(*at)).collect();
         let merged = self.merged_periods().into_iter();
-        let unjudged: Vec<_> = merged.map(|one| self.unjudged(one)).collect();
+        let unevaluated: Vec<_> = merged.map(|one| self.unevaluated(one)).collect();
         let is_observed = |second: &u64| {
             minutes.contains(&Self::minute(*second))
                 && !self.windows.covered.contains(second)
-                && !unjudged.iter().any(|period| period.contains(second))
+                && !unevaluated.iter().any(|period| period.contains(second))
         };
         (0..self.now).filter(is_observed).collect()
     }
@@ -457,7 +457,7 @@ impl World {
     }
 
     /// The part of an unevaluated period that marks recorded.
-    fn unjudged(&self, (from, to): (u64, Option<u64>)) -> std::ops::Range<u64> {
+    fn unevaluated(&self, (from, to): (u64, Option<u64>)) -> std::ops::Range<u64> {
         let Some(to) = to else { return from..self.now };
         let mut met = self.marks.iter().rev();
         let Some(last) = met.find(|(at, _)| (from..to).contains(at)) else {
@@ -487,7 +487,7 @@ proptest! {
         cut in 0.0..1.0_f64,
         is_autumn in any::<bool>(),
     ) {
-        let mut world = World { judged: true, windows: Windows::new(is_autumn), ..World::default() };
+        let mut world = World { evaluable: true, windows: Windows::new(is_autumn), ..World::default() };
         events.iter().for_each(|event| world.apply(event));
         let now = world.now;
         let all = world.observed();

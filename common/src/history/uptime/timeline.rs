@@ -48,7 +48,7 @@ impl Timeline {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::uptime::{Judged, Mark, Marked, UptimeLog};
+    use crate::uptime::{Evaluable, MarkState, UptimeLog, UptimeMark};
     use vigilmon_model::id::MonitorId;
     use vigilmon_model::time::Time;
 
@@ -64,18 +64,18 @@ mod tests {
             to: at(to),
         };
         let mut log = UptimeLog::default();
-        for (what, from, to) in [
-            (Marked::Running, 0, 50),
-            (Marked::Running, 60, 80),
-            (Marked::Unjudged(id), 20, 35),
-            (Marked::Down(id, incident), 49, 70),
+        for (state, from, to) in [
+            (MarkState::Running, 0, 50),
+            (MarkState::Running, 60, 80),
+            (MarkState::Unevaluated(id), 20, 35),
+            (MarkState::Down(id, incident), 49, 70),
         ] {
             let (from, to) = (at(from), Some(at(to)));
-            log.take(&Mark { what, from, to });
+            log.take(&UptimeMark { state, from, to });
         }
         let timeline = log
             .at(at(80))
-            .timeline(id, at(10), Judged::Yes, span(0, 80));
+            .timeline(id, at(10), Evaluable::Yes, span(0, 80));
         let observed =
             [0, 10, 20, 30, 40, 50, 60, 70].map(|from| timeline.during(span(from, from + 10)));
         let (nothing, up, down) = (Observed::Nothing, Observed::Up, Observed::Down(incident));

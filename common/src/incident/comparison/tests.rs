@@ -61,16 +61,16 @@ fn regions(checks: Vec<Check>) -> Vec<RegionEvidence> {
         };
         RegionEvidence {
             region: Region::parse(&format!("region-{index}")).unwrap(),
-            standing: vote_state,
+            vote_state,
             confirmed: false,
-            because: String::new(),
+            no_vote_reason: String::new(),
             agents: vec![AgentEvidence {
                 agent: AgentId::from_bytes([1; 16]),
                 outcome: Some(outcome),
                 reason,
                 age: Duration::from_secs(1),
-                run_started: Some(NOW - Duration::from_secs(10)),
-                run_length: 2,
+                streak_started_at: Some(NOW - Duration::from_secs(10)),
+                streak_length: 2,
                 trace: trace.map(Arc::new),
             }],
         }
@@ -217,7 +217,7 @@ fn a_healthy_check_from_before_the_failure_is_omitted() {
     regions[1].agents[0].age = Duration::from_secs(11);
     let omitted = compared(&regions).unwrap().omitted;
     assert_eq!(omitted, [regions[1].region.clone()]);
-    regions[2].standing = VoteState::Stale;
+    regions[2].vote_state = VoteState::Stale;
     assert_eq!(compared(&regions), None);
 }
 

@@ -8,8 +8,8 @@ use vigilmon_model::id::{IncidentId, MonitorId};
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
-use super::{facts, reason_key};
-use crate::incident::{Incident, MonitorFacts};
+use super::{details, reason_key};
+use crate::incident::{Incident, MonitorDetails};
 
 /// The largest difference between the starts of incidents that began together.
 pub const CONCURRENT_WINDOW: Duration = Duration::from_mins(2);
@@ -66,7 +66,7 @@ impl Onset {
     /// `None` for a system incident.
     #[must_use]
     pub fn of(incident: &Incident) -> Option<Self> {
-        let facts = facts(incident)?;
+        let facts = details(incident)?;
         let hash = |host: &str| {
             let mut hasher = DefaultHasher::new();
             host.hash(&mut hasher);
@@ -137,7 +137,7 @@ impl Concurrent {
         let listed = closest.into_iter().filter_map(|((relation, _, id), _)| {
             let found = lookup(id)?;
             let found: &Incident = found.borrow();
-            let name = facts(found)?.name.clone();
+            let name = details(found)?.name.clone();
             Some(ConcurrentIncident { id, name, relation })
         });
         let mut listed: Vec<ConcurrentIncident> = listed.collect();
@@ -185,7 +185,7 @@ impl Concurrent {
 
 /// The host of a target that is a URL, `HOST:PORT` or a host. The targets of the excluded types are
 /// not servers.
-fn host(facts: &MonitorFacts) -> Option<&str> {
+fn host(facts: &MonitorDetails) -> Option<&str> {
     if matches!(facts.kind.as_str(), "dns" | "domain" | "script") {
         return None;
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
-use super::{changed_settings, facts};
+use super::{changed_settings, details};
 use crate::incident::Incident;
 
 /// How long before the first failure an edit is reported.
@@ -62,7 +62,7 @@ impl Edit {
         entries: impl IntoIterator<Item = AuditRecord<'a>>,
         shows_author: bool,
     ) -> Option<Self> {
-        let id = facts(incident)?.id.to_string();
+        let id = details(incident)?.id.to_string();
         let own = entries.into_iter();
         let mut own = own.filter(|it| it.object.split_once(' ').is_some_and(|it| it.1 == id));
         own.find_map(|entry| {

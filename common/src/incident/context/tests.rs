@@ -10,7 +10,7 @@ const DAY: i64 = 86_400;
 
 /// Incident `n` of the monitor `m<monitor>`, which began `offset` seconds after [`START`].
 fn incident(n: u8, monitor: u8, target: &str, code: ReasonCode, offset: i64) -> Incident {
-    let subject = Subject::Monitor(MonitorFacts {
+    let subject = Subject::Monitor(MonitorDetails {
         id: MonitorId::from_bytes([monitor; 16]),
         name: format!("m{monitor}"),
         kind: "http".to_owned(),

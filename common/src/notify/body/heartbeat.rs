@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use vigilmon_model::time::Time;
 
 use super::Seconds;
-use crate::heartbeat::{HeartbeatFacts, Schedule};
+use crate::heartbeat::{HeartbeatDetails, Schedule};
 
 /// The state of a heartbeat after the transition. It has either `expected_every_seconds`, or `cron`
 /// with `time_zone`.
@@ -26,7 +26,7 @@ pub struct HeartbeatPart {
 }
 
 impl HeartbeatPart {
-    pub(super) fn of(facts: &HeartbeatFacts) -> Self {
+    pub(super) fn of(facts: &HeartbeatDetails) -> Self {
         let (every, cron) = match &facts.schedule {
             Schedule::Every(every) => (Some(Seconds(*every)), None),
             Schedule::Cron(cron) => (None, Some(cron)),

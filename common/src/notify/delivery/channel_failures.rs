@@ -19,7 +19,7 @@ use vigilmon_model::time::Time;
 
 use super::{Context, Delivery, is_opening, next_at};
 use crate::notify::body::Body;
-use crate::notify::row::{OutboxEntry, RowState};
+use crate::notify::outbox::{OutboxEntry, OutboxEntryState};
 
 /// The time for the other channels to recover from a connection failure. Must exceed its probe interval
 /// and the digest interval, and stay below [`super::COPY_AFTER`]. Probes after HTTP 5xx can take longer.
@@ -85,7 +85,7 @@ impl Delivery {
             return;
         };
         // Any delivery counts, so that an opening that always fails cannot block a working channel.
-        if entry.id == hold.oldest_id || matches!(entry.state, RowState::Sent(_)) {
+        if entry.id == hold.oldest_id || matches!(entry.state, OutboxEntryState::Sent(_)) {
             hold.until.get_or_insert(now + GRACE);
         }
         if hold.held.remove(&entry.id) {
@@ -117,7 +117,11 @@ impl Delivery {
                 self.queues.set_held(&entry, false, next_at(&self.entries));
                 if applies && self.is_resolution_queued(&entry) {
                     for id in self.queues.line(&entry) {
-                        self.settle(id, RowState::Superseded(hold.oldest_key.clone()), cx);
+                        self.settle(
+                            id,
+                            OutboxEntryState::Superseded(hold.oldest_key.clone()),
+                            cx,
+                        );
                     }
                 } else {
                     cx.save(entry);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use vigilmon_model::time::Time;
 
 use super::{Change, Report};
-use crate::notify::row::OutboxEntry;
+use crate::notify::outbox::OutboxEntry;
 
 /// The context of one call to [`super::Delivery::on`].
 pub(super) struct Context<'a> {

@@ -5,7 +5,7 @@ use vigilmon_model::identity::copy_key;
 
 use super::channel_failures::is_channel_failure;
 use super::{COPY_AFTER, COPY_MEMORY, Context, Delivery, Queued, fresh_copy};
-use crate::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
+use crate::notify::outbox::{OutboxEntry, OutboxEntryState, OutboxEntrySubject, Purpose};
 
 impl Delivery {
     /// Copies an entry and all later ones in its line, so that the fallback channel also receives
@@ -50,7 +50,7 @@ impl Delivery {
     /// Whether a channel has received or will receive a transition, directly or as another
     /// channel's fallback. A later transition also counts, because Down after Up would be
     /// misleading.
-    fn has_transition(&self, subject: &RowSubject, seq: u32, channel: ChannelId) -> bool {
+    fn has_transition(&self, subject: &OutboxEntrySubject, seq: u32, channel: ChannelId) -> bool {
         let waiting = self.queues.line_of(subject, channel);
         let mut waiting = waiting.iter().filter_map(|id| self.entries.get(id));
         let delivered = self.retained.get(subject);
@@ -59,8 +59,8 @@ impl Delivery {
             || delivered.is_some_and(|entries| {
                 // Another channel's copy must not revive a superseded `channel_failing` line.
                 let counts = |entry: &&OutboxEntry| {
-                    let is_superseded = matches!(entry.state, RowState::Superseded(_));
-                    matches!(entry.state, RowState::Sent(_))
+                    let is_superseded = matches!(entry.state, OutboxEntryState::Superseded(_));
+                    matches!(entry.state, OutboxEntryState::Sent(_))
                         || (is_superseded && is_channel_failure(entry))
                 };
                 let mut to_channel = entries
@@ -75,7 +75,7 @@ impl Delivery {
     /// `channel`.
     pub(super) fn has_fallback_copy(
         &self,
-        subject: &RowSubject,
+        subject: &OutboxEntrySubject,
         channel: ChannelId,
         to: ChannelId,
     ) -> bool {
@@ -118,7 +118,7 @@ impl Delivery {
             }
         }
         if let Some(id) = untried {
-            self.settle(id, RowState::Superseded(entry.key.clone()), cx);
+            self.settle(id, OutboxEntryState::Superseded(entry.key.clone()), cx);
         }
     }
 
@@ -127,7 +127,7 @@ impl Delivery {
         entries.or_default().push(entry);
     }
 
-    pub(super) fn forget(&mut self, subject: &RowSubject, cx: &mut Context<'_>) {
+    pub(super) fn forget(&mut self, subject: &OutboxEntrySubject, cx: &mut Context<'_>) {
         for entry in self.retained.remove(subject).unwrap_or_default() {
             cx.forget(entry);
         }
@@ -138,7 +138,7 @@ impl Delivery {
     pub(super) fn forget_old(&mut self, cx: &mut Context<'_>) {
         let now = cx.now;
         let old = |entry: &OutboxEntry| entry.created_at + COPY_MEMORY <= now;
-        let forgotten: Vec<RowSubject> = self
+        let forgotten: Vec<OutboxEntrySubject> = self
             .retained
             .iter()
             .filter(|(_, entries)| entries.iter().all(old))

@@ -7,7 +7,7 @@ use super::pace::BURST;
 use super::rate_limit::connection_limit;
 use super::{
     ChannelId, Context, Delivery, DeliveryOutcome, Destination, FailureKind, OutboxEntry,
-    RowSubject, Throttle, Time, is_final_notification, is_opening, next_at,
+    OutboxEntrySubject, Throttle, Time, is_final_notification, is_opening, next_at,
 };
 use crate::notify::channel::{Channel, ChannelKind};
 
@@ -65,7 +65,10 @@ impl Delivery {
 
     fn is_paced(&self, entry: &OutboxEntry) -> bool {
         self.takes_digests.contains(&entry.channel)
-            && !matches!(entry.subject, RowSubject::Test(_) | RowSubject::Report(_))
+            && !matches!(
+                entry.subject,
+                OutboxEntrySubject::Test(_) | OutboxEntrySubject::Report(_)
+            )
     }
 
     /// Collects the entries that share an attempt with `first`.

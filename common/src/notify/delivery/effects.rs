@@ -4,7 +4,7 @@ use vigilmon_model::id::{ChannelId, IncidentId};
 use vigilmon_model::time::Time;
 
 use super::DeliveryOutcome;
-use crate::notify::row::OutboxEntry;
+use crate::notify::outbox::OutboxEntry;
 
 /// An input to the outbox state machine.
 #[derive(Clone, Debug)]
@@ -15,8 +15,8 @@ pub enum Input {
     /// An attempt has ended.
     Finished {
         /// The ID of the entry.
-        row: u64,
-        answer: DeliveryOutcome,
+        entry_id: u64,
+        outcome: DeliveryOutcome,
         /// A random number for backoff jitter.
         random: u64,
     },
@@ -75,7 +75,7 @@ pub enum Change {
 impl Change {
     /// The ID of the affected entry.
     #[must_use]
-    pub const fn row(&self) -> u64 {
+    pub const fn entry_id(&self) -> u64 {
         match self {
             Self::Save(entry) | Self::Settle(entry) => entry.id,
             Self::Forget(id) => *id,

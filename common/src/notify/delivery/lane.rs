@@ -9,7 +9,7 @@ use vigilmon_model::time::Time;
 use super::pace::Pace;
 use super::rejections::Rejections;
 use crate::notify::body::Body;
-use crate::notify::row::{OutboxEntry, RowSubject};
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 
 /// Entries that are paced and grouped together.
 #[derive(Debug, Default)]
@@ -26,7 +26,7 @@ impl Lane {
         let is_minor =
             |it: Body| it.data.is_incoming() && it.data.severity() != Some(Severity::Critical);
         usize::from(
-            matches!(entry.subject, RowSubject::Warning(_))
+            matches!(entry.subject, OutboxEntrySubject::Warning(_))
                 || Body::from_json(&entry.body).is_ok_and(is_minor),
         )
     }

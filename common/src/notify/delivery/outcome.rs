@@ -20,7 +20,7 @@ pub enum DeliveryOutcome {
     ByReceiver {
         /// Whether any recipient accepted the notification.
         reached: bool,
-        refusals: Vec<Refusal>,
+        rejected_recipients: Vec<RejectedRecipient>,
     },
     /// Not attempted because the channel is disabled or removed. Contains the reason.
     Withheld(String),
@@ -32,7 +32,7 @@ pub enum DeliveryOutcome {
 /// The outcome of a delivery attempt, with a description.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Attempted {
-    pub answer: DeliveryOutcome,
+    pub outcome: DeliveryOutcome,
     /// One human-readable line, without secrets.
     pub detail: String,
 }
@@ -41,7 +41,7 @@ impl Attempted {
     #[must_use]
     pub fn delivered(detail: impl Into<String>) -> Self {
         Self {
-            answer: DeliveryOutcome::Delivered,
+            outcome: DeliveryOutcome::Delivered,
             detail: detail.into(),
         }
     }
@@ -50,7 +50,7 @@ impl Attempted {
     pub fn failed(failure: Failure) -> Self {
         Self {
             detail: failure.text.clone(),
-            answer: DeliveryOutcome::Failed(failure),
+            outcome: DeliveryOutcome::Failed(failure),
         }
     }
 
@@ -59,7 +59,7 @@ impl Attempted {
     pub fn skipped(reason: String) -> Self {
         Self {
             detail: reason.clone(),
-            answer: DeliveryOutcome::Skipped(reason),
+            outcome: DeliveryOutcome::Skipped(reason),
         }
     }
 
@@ -68,20 +68,20 @@ impl Attempted {
     pub fn withheld(reason: String) -> Self {
         Self {
             detail: reason.clone(),
-            answer: DeliveryOutcome::Withheld(reason),
+            outcome: DeliveryOutcome::Withheld(reason),
         }
     }
 }
 
 /// A rejection for one of several recipients.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Refusal {
+pub struct RejectedRecipient {
     /// The recipient. Used as a queue key, so its spelling must be consistent.
     pub receiver: String,
     pub failure: Failure,
 }
 
-impl Refusal {
+impl RejectedRecipient {
     /// Whether the rejection is permanent.
     #[must_use]
     pub const fn is_final(&self) -> bool {
@@ -92,30 +92,38 @@ impl Refusal {
     }
 
     /// Combines rejections into one failure, of the type that is retried longest.
-    pub(super) fn joined(refusals: &[Self]) -> Failure {
+    pub(super) fn joined(rejected_recipients: &[Self]) -> Failure {
         let retry_rank = |kind: &FailureKind| match kind {
             FailureKind::Permanent | FailureKind::Gone => 0,
-            FailureKind::Doubtful => 1,
+            FailureKind::ConfigError => 1,
             FailureKind::Transient
             | FailureKind::ServerError
             | FailureKind::Unreachable
             | FailureKind::Rejected => 2,
         };
-        let kinds = refusals.iter().map(|refusal| refusal.failure.kind);
+        let kinds = rejected_recipients
+            .iter()
+            .map(|rejection| rejection.failure.kind);
         let kind = kinds.max_by_key(retry_rank);
-        Failure::new(kind.unwrap_or(FailureKind::Transient), Self::told(refusals))
+        Failure::new(
+            kind.unwrap_or(FailureKind::Transient),
+            Self::summary(rejected_recipients),
+        )
     }
 
     /// A one-line summary of the rejections, permanent ones first.
     #[must_use]
-    pub fn told(refusals: &[Self]) -> String {
-        let mut sorted: Vec<&Self> = refusals.iter().collect();
-        sorted.sort_by_key(|refusal| !refusal.is_final());
+    pub fn summary(rejected_recipients: &[Self]) -> String {
+        let mut sorted: Vec<&Self> = rejected_recipients.iter().collect();
+        sorted.sort_by_key(|rejection| !rejection.is_final());
         let named = sorted.iter().take(LISTED_MAX);
         let named = named.map(|one| format!("{}: {}", one.receiver, one.failure.text));
         let mut parts: Vec<String> = named.collect();
-        if refusals.len() > LISTED_MAX {
-            parts.push(format!("and {} more", refusals.len() - LISTED_MAX));
+        if rejected_recipients.len() > LISTED_MAX {
+            parts.push(format!(
+                "and {} more",
+                rejected_recipients.len() - LISTED_MAX
+            ));
         }
         parts.join("; ")
     }
@@ -143,7 +151,7 @@ pub enum FailureKind {
     Rejected,
     /// A configuration error, such as a wrong SMTP password. Retried for only a few minutes,
     /// because more attempts could lock the account.
-    Doubtful,
+    ConfigError,
     /// Not retried: the notification cannot be rendered, or the SMTP server rejects it permanently.
     Permanent,
     /// The endpoint is permanently gone. Disables the channel.

@@ -18,8 +18,8 @@ pub(super) const LONG_GAP: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub(super) enum Pace {
     /// The send times within the last [`SHORT_GAP`].
-    Calm(Vec<Time>),
-    Storm {
+    Immediate(Vec<Time>),
+    Grouping {
         since: Time,
         next: Time,
     },
@@ -27,7 +27,7 @@ pub(super) enum Pace {
 
 impl Default for Pace {
     fn default() -> Self {
-        Self::Calm(Vec::new())
+        Self::Immediate(Vec::new())
     }
 }
 
@@ -35,24 +35,24 @@ impl Pace {
     /// The earliest time of the next digest, during a storm.
     pub(super) const fn next_digest(&self) -> Option<Time> {
         match self {
-            Self::Calm(_) => None,
-            Self::Storm { next, .. } => Some(*next),
+            Self::Immediate(_) => None,
+            Self::Grouping { next, .. } => Some(*next),
         }
     }
 
     /// Records a notification and its number of entries. A single-entry notification ends a storm.
     pub(super) fn sent(&mut self, entries: usize, now: Time) {
         match self {
-            Self::Storm { since, next } if entries > 1 => {
+            Self::Grouping { since, next } if entries > 1 => {
                 let is_young = now < *since + LONG_GAP;
                 *next = now + if is_young { SHORT_GAP } else { LONG_GAP };
             }
-            Self::Storm { .. } => *self = Self::Calm(vec![now]),
-            Self::Calm(recent) => {
+            Self::Grouping { .. } => *self = Self::Immediate(vec![now]),
+            Self::Immediate(recent) => {
                 recent.retain(|at| now < *at + SHORT_GAP);
                 recent.push(now);
                 if recent.len() >= BURST {
-                    *self = Self::Storm {
+                    *self = Self::Grouping {
                         since: now,
                         next: now + SHORT_GAP,
                     };
@@ -64,16 +64,16 @@ impl Pace {
     /// Holds further messages for a digest that is due after [`LONG_GAP`].
     pub(super) fn slow_down(&mut self, now: Time) {
         let since = match self {
-            Self::Calm(_) => now,
-            Self::Storm { since, .. } => *since,
+            Self::Immediate(_) => now,
+            Self::Grouping { since, .. } => *since,
         };
         let next = now + LONG_GAP;
-        *self = Self::Storm { since, next };
+        *self = Self::Grouping { since, next };
     }
 
     /// Makes the next digest due now.
     pub(super) fn release(&mut self, now: Time) {
-        if let Self::Storm { next, .. } = self {
+        if let Self::Grouping { next, .. } = self {
             *next = now.min(*next);
         }
     }
@@ -81,8 +81,8 @@ impl Pace {
     pub(super) fn clock_set(&mut self, by_millis: i64) {
         let shift = |at: &mut Time| *at = at.moved(by_millis);
         match self {
-            Self::Calm(recent) => recent.iter_mut().for_each(shift),
-            Self::Storm { since, next } => [since, next].into_iter().for_each(shift),
+            Self::Immediate(recent) => recent.iter_mut().for_each(shift),
+            Self::Grouping { since, next } => [since, next].into_iter().for_each(shift),
         }
     }
 }

@@ -2,8 +2,11 @@
 
 use vigilmon_model::identity::receiver_key;
 
-use super::{Context, Delivery, Queued, Recipients, Refusal, RowSubject, backoff, fresh_copy};
-use crate::notify::row::OutboxEntry;
+use super::{
+    Context, Delivery, OutboxEntrySubject, Queued, Recipients, RejectedRecipient, backoff,
+    fresh_copy,
+};
+use crate::notify::outbox::OutboxEntry;
 
 impl Delivery {
     /// Applies per-recipient outcomes. If any recipient accepted, the entry is delivered, and
@@ -13,7 +16,7 @@ impl Delivery {
         &mut self,
         mut entry: OutboxEntry,
         reached: bool,
-        rejections: Vec<Refusal>,
+        rejections: Vec<RejectedRecipient>,
         random: u64,
         cx: &mut Context<'_>,
     ) {
@@ -21,14 +24,14 @@ impl Delivery {
             let rejected = rejections.iter().filter(|rejection| rejection.is_final());
             let rejected = rejected.map(|rejection| rejection.receiver.clone());
             entry.recipients.without.extend(rejected);
-            self.failed(entry, Refusal::joined(&rejections), random, cx);
+            self.failed(entry, RejectedRecipient::joined(&rejections), random, cx);
             return;
         }
-        let is_test = matches!(entry.subject, RowSubject::Test(_));
+        let is_test = matches!(entry.subject, OutboxEntrySubject::Test(_));
         let retryable = rejections
             .into_iter()
             .filter(|rejection| !rejection.is_final());
-        for Refusal { receiver, failure } in retryable.filter(|_| !is_test) {
+        for RejectedRecipient { receiver, failure } in retryable.filter(|_| !is_test) {
             let apart = OutboxEntry {
                 attempts: 1,
                 next_at: cx.now + backoff(1, random),

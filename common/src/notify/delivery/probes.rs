@@ -12,8 +12,8 @@ use std::time::Duration;
 use vigilmon_model::time::Time;
 
 use super::{
-    Context, Delivery, DeliveryOutcome, Destination, Failure, FailureKind, OutboxEntry, Refusal,
-    RowSubject, next_at,
+    Context, Delivery, DeliveryOutcome, Destination, Failure, FailureKind, OutboxEntry,
+    OutboxEntrySubject, RejectedRecipient, next_at,
 };
 
 /// Together with a connect timeout, this stays below one minute.
@@ -30,13 +30,15 @@ impl Delivery {
         now: Time,
     ) {
         let failure = match outcome {
-            DeliveryOutcome::Failed(_) if matches!(entry.subject, RowSubject::Test(_)) => return,
+            DeliveryOutcome::Failed(_) if matches!(entry.subject, OutboxEntrySubject::Test(_)) => {
+                return;
+            }
             DeliveryOutcome::Skipped(_) | DeliveryOutcome::Withheld(_) => return,
             DeliveryOutcome::Failed(failure) => Some(failure.clone()),
             DeliveryOutcome::ByReceiver {
                 reached: false,
-                refusals,
-            } => Some(Refusal::joined(refusals)),
+                rejected_recipients,
+            } => Some(RejectedRecipient::joined(rejected_recipients)),
             DeliveryOutcome::Delivered | DeliveryOutcome::ByReceiver { .. } => None,
         };
         let to = Destination::of(entry);
@@ -107,7 +109,7 @@ fn is_temporary_error(failure: &Failure) -> bool {
         FailureKind::Transient => failure.retry_after <= Some(PROBE_AFTER),
         FailureKind::Unreachable
         | FailureKind::Rejected
-        | FailureKind::Doubtful
+        | FailureKind::ConfigError
         | FailureKind::Permanent
         | FailureKind::Gone => false,
     }

@@ -11,7 +11,7 @@ use vigilmon_model::time::Time;
 
 use super::lane::Lane;
 use super::rejections::Rejections;
-use crate::notify::row::{OutboxEntry, RowSubject};
+use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 
 /// Limits on concurrent delivery attempts.
 #[derive(Clone, Copy, Debug)]
@@ -79,7 +79,7 @@ impl Destination {
     pub(super) fn of(entry: &OutboxEntry) -> Self {
         Self {
             channel: entry.channel,
-            is_for_reports: matches!(entry.subject, RowSubject::Report(_)),
+            is_for_reports: matches!(entry.subject, OutboxEntrySubject::Report(_)),
             recipient: entry.recipients.only.clone(),
         }
     }
@@ -96,7 +96,7 @@ impl Destination {
 
 /// Identifies a line: the notifications about one subject to one destination, which must arrive in
 /// order.
-type LineKey = (RowSubject, Destination);
+type LineKey = (OutboxEntrySubject, Destination);
 
 /// The sort key within a line: transition number, then entry ID.
 type LinePosition = (u32, u64);
@@ -214,7 +214,11 @@ impl Queues {
     }
 
     /// The recipients of a channel that have separate entries about this subject.
-    pub(super) fn split_recipients(&self, subject: &RowSubject, channel: ChannelId) -> Vec<String> {
+    pub(super) fn split_recipients(
+        &self,
+        subject: &OutboxEntrySubject,
+        channel: ChannelId,
+    ) -> Vec<String> {
         let from = (subject.clone(), Destination::whole(channel));
         let lines = self.lines.range(from..);
         let of_channel = lines.take_while(|((s, to), _)| s == subject && to.channel == channel);
@@ -374,7 +378,7 @@ impl Queues {
     }
 
     /// The IDs of a subject's entries for a whole channel, in order.
-    pub(super) fn line_of(&self, subject: &RowSubject, channel: ChannelId) -> Vec<u64> {
+    pub(super) fn line_of(&self, subject: &OutboxEntrySubject, channel: ChannelId) -> Vec<u64> {
         let line = self
             .lines
             .get(&(subject.clone(), Destination::whole(channel)));
@@ -400,7 +404,7 @@ impl Queues {
     /// The earliest attempt of an entry while its channel is backed off.
     pub(super) fn backed_off_until(&self, entry: &OutboxEntry) -> Option<Time> {
         let queue = self.queues.get(&Destination::of(entry))?;
-        let is_test = matches!(entry.subject, RowSubject::Test(_));
+        let is_test = matches!(entry.subject, OutboxEntrySubject::Test(_));
         queue.rejections.not_before(entry.id).filter(|_| !is_test)
     }
 
@@ -431,7 +435,7 @@ impl Queues {
     }
 
     /// Whether any entry about this subject is queued.
-    pub(super) fn has_subject(&self, subject: &RowSubject) -> bool {
+    pub(super) fn has_subject(&self, subject: &OutboxEntrySubject) -> bool {
         let lowest = Destination::whole(ChannelId::from_bytes([0; 16]));
         let first = (subject.clone(), lowest);
         let mut from = self.lines.range(first..);
@@ -476,7 +480,7 @@ impl Queues {
     pub(super) fn start_next(
         &mut self,
         now: Time,
-        subject_of: impl Fn(u64) -> Option<RowSubject>,
+        subject_of: impl Fn(u64) -> Option<OutboxEntrySubject>,
     ) -> Option<u64> {
         let starts = self.with_room().filter_map(|(to, queue)| {
             let start = self.start_of(to, queue).filter(|start| *start <= now)?;
@@ -558,11 +562,11 @@ impl Queues {
         };
         let queue = self.queues.entry(key.1.clone()).or_default();
         let due = match key.0 {
-            RowSubject::Test(_) => &mut queue.tests,
-            RowSubject::Incident(_)
-            | RowSubject::Warning(_)
-            | RowSubject::Report(_)
-            | RowSubject::Shift(_) => &mut queue.lanes[line.lane].due,
+            OutboxEntrySubject::Test(_) => &mut queue.tests,
+            OutboxEntrySubject::Incident(_)
+            | OutboxEntrySubject::Warning(_)
+            | OutboxEntrySubject::Report(_)
+            | OutboxEntrySubject::Shift(_) => &mut queue.lanes[line.lane].due,
         };
         if let Some(armed) = line.armed.take() {
             due.remove(&armed);

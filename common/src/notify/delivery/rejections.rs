@@ -17,7 +17,7 @@ use vigilmon_model::time::Time;
 
 use super::{
     Context, Delivery, DeliveryOutcome, Destination, EXPIRY, Failure, FailureKind, OutboxEntry,
-    RowSubject,
+    OutboxEntrySubject,
 };
 
 /// Rejections of this many different notifications start the backoff.
@@ -179,7 +179,7 @@ impl Delivery {
                 let counts = failure.is_client_error
                     && failure.retry_after.is_none()
                     && failure.kind != FailureKind::Gone;
-                if counts && !matches!(first.subject, RowSubject::Test(_)) {
+                if counts && !matches!(first.subject, OutboxEntrySubject::Test(_)) {
                     rejections.record(first.id, others, now);
                 }
             }

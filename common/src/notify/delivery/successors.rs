@@ -14,7 +14,7 @@ use vigilmon_model::time::Time;
 
 use super::{Context, Delivery, Destination, is_final_notification, next_at};
 use crate::notify::body::Body;
-use crate::notify::row::{OutboxEntry, RowState, RowSubject};
+use crate::notify::outbox::{OutboxEntry, OutboxEntryState, OutboxEntrySubject};
 
 /// Covers the shortest retry delay and the timeout of one HTTP request.
 pub(super) const YIELD_MAX: Duration = Duration::from_secs(30);
@@ -80,7 +80,7 @@ impl Delivery {
             let is_in_flight = |id: &u64| self.entries.get(id).is_some_and(|it| it.in_flight);
             if (to.recipient.is_none() || destination == to) && !line.iter().any(is_in_flight) {
                 for id in line {
-                    self.settle(id, RowState::Superseded(entry.key.clone()), cx);
+                    self.settle(id, OutboxEntryState::Superseded(entry.key.clone()), cx);
                 }
             }
         }
@@ -107,10 +107,12 @@ impl Delivery {
 /// The ID of the monitor or heartbeat whose incident an entry reports.
 pub(super) fn monitor_of(entry: &OutboxEntry) -> Option<String> {
     match entry.subject {
-        RowSubject::Incident(_) => Some(Body::from_json(&entry.body).ok()?.data.monitor?.id),
-        RowSubject::Warning(_)
-        | RowSubject::Test(_)
-        | RowSubject::Report(_)
-        | RowSubject::Shift(_) => None,
+        OutboxEntrySubject::Incident(_) => {
+            Some(Body::from_json(&entry.body).ok()?.data.monitor?.id)
+        }
+        OutboxEntrySubject::Warning(_)
+        | OutboxEntrySubject::Test(_)
+        | OutboxEntrySubject::Report(_)
+        | OutboxEntrySubject::Shift(_) => None,
     }
 }

@@ -25,8 +25,8 @@ mod unstored;
 const A: u8 = 1;
 const B: u8 = 2;
 
-fn subject(n: u8) -> RowSubject {
-    RowSubject::Incident(IncidentId::from_bytes([n; 16]))
+fn subject(n: u8) -> OutboxEntrySubject {
+    OutboxEntrySubject::Incident(IncidentId::from_bytes([n; 16]))
 }
 
 /// An outbox entry as `plan` creates it. Entries for `A` have `B` as their fallback.
@@ -47,7 +47,7 @@ fn opened(id: u64, incident: u8, channel: u8) -> OutboxEntry {
 
 fn warning(id: u64, channel: u8, now: Time) -> OutboxEntry {
     OutboxEntry {
-        subject: RowSubject::Warning(WarningId::from_bytes(u128::from(id).to_be_bytes())),
+        subject: OutboxEntrySubject::Warning(WarningId::from_bytes(u128::from(id).to_be_bytes())),
         created_at: now,
         next_at: now,
         ..test_entry(id, 0, 1, channel, "monitor.degraded")
@@ -106,7 +106,7 @@ impl Fixture {
                 }
                 Change::Forget(id) => {
                     let entry = self.stored.remove(&id).unwrap();
-                    assert_ne!(entry.state, RowState::Pending);
+                    assert_ne!(entry.state, OutboxEntryState::Pending);
                     self.log.insert(id, entry);
                 }
             }
@@ -127,8 +127,8 @@ impl Fixture {
     fn finish(&mut self, id: u64, outcome: DeliveryOutcome) -> Vec<u64> {
         let random = self.random;
         ids(self.on(Input::Finished {
-            row: id,
-            answer: outcome,
+            entry_id: id,
+            outcome,
             random,
         }))
     }
@@ -159,7 +159,7 @@ impl Fixture {
         ids(self.on(Input::Added(entries)))
     }
 
-    fn state(&self, id: u64) -> &RowState {
+    fn state(&self, id: u64) -> &OutboxEntryState {
         let found = self.log.get(&id).or_else(|| self.stored.get(&id));
         &found.unwrap().state
     }
@@ -192,7 +192,7 @@ fn a_new_entry_is_attempted_immediately_and_settled_on_delivery() {
     let mut fixture = Fixture::new();
     assert_eq!(fixture.add(vec![opened(1, 1, A)]), [1]);
     assert_eq!(fixture.deliver(1), NONE);
-    assert_eq!(fixture.state(1), &RowState::Sent(START));
+    assert_eq!(fixture.state(1), &OutboxEntryState::Sent(START));
     assert!(fixture.stored.is_empty());
     assert_eq!(fixture.machine.next_wake(), None);
 }
@@ -293,7 +293,7 @@ fn a_permanent_failure_is_not_retried_and_is_copied_to_the_fallback() {
     assert_eq!(fixture.finish(1, permanent_failure()), [COPY]);
     assert_eq!(
         fixture.state(1),
-        &RowState::Dead("no such mailbox".to_owned())
+        &OutboxEntryState::Dead("no such mailbox".to_owned())
     );
     assert!(matches!(fixture.reports[..], [Report::Failing { .. }]));
     let copy = fixture.stored[&COPY].clone();
@@ -312,7 +312,7 @@ fn a_rejected_entry_is_copied_immediately_and_retried_for_a_day() {
     );
     fixture.deliver(COPY);
     while fixture.now.since(START) < EXPIRY - RETRY_MAX {
-        assert_eq!(fixture.state(1), &RowState::Pending);
+        assert_eq!(fixture.state(1), &OutboxEntryState::Pending);
         fixture
             .wait(60)
             .into_iter()
@@ -320,7 +320,7 @@ fn a_rejected_entry_is_copied_immediately_and_retried_for_a_day() {
     }
     while fixture.wait(60) != [1] {}
     fixture.deliver(1);
-    assert!(matches!(fixture.state(1), RowState::Sent(_)));
+    assert!(matches!(fixture.state(1), OutboxEntryState::Sent(_)));
 }
 
 #[test]
@@ -387,7 +387,7 @@ fn an_unattempted_copy_is_superseded_when_the_original_is_delivered() {
     );
     fixture.deliver(1);
     let key = fixture.log[&1].key.clone();
-    assert_eq!(fixture.state(COPY), &RowState::Superseded(key));
+    assert_eq!(fixture.state(COPY), &OutboxEntryState::Superseded(key));
 }
 
 #[test]
@@ -397,7 +397,7 @@ fn a_copy_that_was_tried_is_never_superseded() {
     assert_eq!(fixture.wait(120), [COPY]);
     fixture.fail(COPY);
     fixture.deliver(1);
-    assert_eq!(fixture.state(COPY), &RowState::Pending);
+    assert_eq!(fixture.state(COPY), &OutboxEntryState::Pending);
 }
 
 #[test]
@@ -421,24 +421,24 @@ fn two_channels_with_one_fallback_give_it_one_copy() {
 
 #[test]
 fn a_configuration_error_is_retried_for_five_minutes() {
-    let wrong_password = Failure::new(FailureKind::Doubtful, "wrong password");
+    let wrong_password = Failure::new(FailureKind::ConfigError, "wrong password");
     let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B)]);
     let mut tries = 0;
-    while fixture.state(1) == &RowState::Pending {
+    while fixture.state(1) == &OutboxEntryState::Pending {
         fixture.finish(1, DeliveryOutcome::Failed(wrong_password.clone()));
         tries += 1;
         let wake = fixture.machine.next_wake().unwrap_or(fixture.now);
         fixture.wait(wake.since(fixture.now).as_secs() + 1);
     }
     assert!(tries > 3, "{tries}");
-    let RowState::Dead(reason) = fixture.state(1) else {
+    let OutboxEntryState::Dead(reason) = fixture.state(1) else {
         panic!("{:?}", fixture.state(1));
     };
     assert_eq!(reason, "wrong password");
     let lasted = fixture.now.since(START);
     assert!(
-        lasted >= DOUBT && lasted < DOUBT + Duration::from_secs(20),
+        lasted >= CONFIG_ERROR_RETRY && lasted < CONFIG_ERROR_RETRY + Duration::from_secs(20),
         "{lasted:?}"
     );
 }
@@ -452,7 +452,7 @@ fn a_gone_endpoint_disables_the_channel() {
         [COPY]
     );
     assert!(matches!(fixture.reports[0], Report::Disable { .. }));
-    assert!(matches!(fixture.state(1), RowState::Dead(_)));
+    assert!(matches!(fixture.state(1), OutboxEntryState::Dead(_)));
 }
 
 #[test]
@@ -461,7 +461,7 @@ fn an_entry_for_a_disabled_channel_is_suppressed_with_the_reason() {
     fixture.add(vec![opened(1, 1, A)]);
     let outcome = DeliveryOutcome::Withheld("the channel is off".to_owned());
     assert_eq!(fixture.finish(1, outcome), [COPY]);
-    let reason = RowState::Suppressed("the channel is off".to_owned());
+    let reason = OutboxEntryState::Suppressed("the channel is off".to_owned());
     assert_eq!(fixture.state(1), &reason);
 }
 
@@ -508,7 +508,7 @@ fn an_entry_expires_after_a_day() {
     let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B)]);
     fixture.fail(1);
-    while fixture.state(1) == &RowState::Pending {
+    while fixture.state(1) == &OutboxEntryState::Pending {
         assert!(fixture.now.since(START) <= EXPIRY);
         let wake = fixture.machine.next_wake().unwrap();
         fixture.now = fixture.now.max(wake);
@@ -518,7 +518,7 @@ fn an_entry_expires_after_a_day() {
             .for_each(|id| drop(fixture.fail(id)));
     }
     assert_eq!(fixture.now.since(START), EXPIRY);
-    let dead = RowState::Dead("gave up after 24h: HTTP 503".to_owned());
+    let dead = OutboxEntryState::Dead("gave up after 24h: HTTP 503".to_owned());
     assert_eq!(fixture.state(1), &dead);
 }
 
@@ -542,10 +542,13 @@ fn an_entry_that_is_added_twice_is_sent_once() {
 #[test]
 fn a_test_is_tried_once_and_reports_no_failure() {
     let mut fixture = Fixture::new();
-    let test = crate::notify::plan::test_row(channel_id(B), "one", 1, START);
+    let test = crate::notify::plan::channel_test_entry(channel_id(B), "one", 1, START);
     assert_eq!(fixture.add(vec![test]), [1]);
     fixture.fail(1);
-    assert_eq!(fixture.state(1), &RowState::Dead("HTTP 503".to_owned()));
+    assert_eq!(
+        fixture.state(1),
+        &OutboxEntryState::Dead("HTTP 503".to_owned())
+    );
     assert_eq!(fixture.reports, []);
 }
 
@@ -612,7 +615,10 @@ fn a_skipped_event_is_not_copied() {
             .finish(1, DeliveryOutcome::Skipped("no use".to_owned()))
             .is_empty()
     );
-    assert_eq!(fixture.state(1), &RowState::Suppressed("no use".to_owned()));
+    assert_eq!(
+        fixture.state(1),
+        &OutboxEntryState::Suppressed("no use".to_owned())
+    );
 }
 
 #[test]

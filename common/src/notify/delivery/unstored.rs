@@ -10,10 +10,13 @@ use std::time::Duration;
 use vigilmon_model::identity::{notification_key, receiver_key};
 
 use super::probes::probe_interval;
-use super::{COPY_AFTER, DOUBT, DeliveryOutcome, Failure, FailureKind, RETRY_MAX, Refusal};
+use super::{
+    CONFIG_ERROR_RETRY, COPY_AFTER, DeliveryOutcome, Failure, FailureKind, RETRY_MAX,
+    RejectedRecipient,
+};
 use crate::incident::Incident;
+use crate::notify::outbox::{OutboxEntry, Purpose, Recipients};
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, Purpose, Recipients};
 use crate::notify::steps;
 
 const FIRST_BACKOFF: Duration = Duration::from_secs(1);
@@ -72,21 +75,28 @@ impl UnstoredDelivery {
             DeliveryOutcome::Delivered | DeliveryOutcome::Skipped(_) => return Vec::new(),
             DeliveryOutcome::ByReceiver {
                 reached: true,
-                refusals,
+                rejected_recipients,
             } => {
-                let retry_separately = |Refusal { receiver, failure }| {
+                let retry_separately = |RejectedRecipient { receiver, failure }| {
                     retry(recipient_entry(&entry, receiver), &failure, elapsed)
                 };
-                return refusals.into_iter().filter_map(retry_separately).collect();
+                return rejected_recipients
+                    .into_iter()
+                    .filter_map(retry_separately)
+                    .collect();
             }
             DeliveryOutcome::ByReceiver {
                 reached: false,
-                refusals,
+                rejected_recipients,
             } => {
-                let rejected = refusals.iter().filter(|it| it.is_final());
+                let rejected = rejected_recipients.iter().filter(|it| it.is_final());
                 let rejected = rejected.map(|it| it.receiver.clone());
                 entry.recipients.without.extend(rejected);
-                retry(entry, &Refusal::joined(&refusals), elapsed)
+                retry(
+                    entry,
+                    &RejectedRecipient::joined(&rejected_recipients),
+                    elapsed,
+                )
             }
             DeliveryOutcome::Failed(failure) => retry(entry, &failure, elapsed),
             DeliveryOutcome::Withheld(_) => None,
@@ -145,7 +155,7 @@ fn retry(entry: OutboxEntry, failure: &Failure, elapsed: Duration) -> Option<Nex
     let delay = delay.max(failure.retry_after.unwrap_or_default());
     let is_retried = match failure.kind {
         FailureKind::Permanent | FailureKind::Gone => false,
-        FailureKind::Doubtful => elapsed.saturating_add(delay) <= DOUBT,
+        FailureKind::ConfigError => elapsed.saturating_add(delay) <= CONFIG_ERROR_RETRY,
         FailureKind::Transient
         | FailureKind::ServerError
         | FailureKind::Unreachable

@@ -10,7 +10,7 @@ use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
 use super::{Context, Delivery};
-use crate::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
+use crate::notify::outbox::{OutboxEntry, OutboxEntryState, OutboxEntrySubject, Purpose};
 
 #[derive(Debug)]
 struct Deferred {
@@ -30,7 +30,7 @@ pub(super) struct Waiting {
 }
 
 /// Subject, channel, and whether the entry is a reminder. Reminders supersede only other reminders.
-type Line = (RowSubject, ChannelId, bool);
+type Line = (OutboxEntrySubject, ChannelId, bool);
 
 fn line_of(entry: &OutboxEntry) -> Line {
     (
@@ -132,7 +132,7 @@ impl Waiting {
     }
 
     /// The newest entry of a subject for each channel, other than reminders.
-    pub(super) fn of(&self, subject: &RowSubject) -> impl Iterator<Item = &OutboxEntry> {
+    pub(super) fn of(&self, subject: &OutboxEntrySubject) -> impl Iterator<Item = &OutboxEntry> {
         let line = |byte| (subject.clone(), ChannelId::from_bytes([byte; 16]), false);
         let ids = self.newest.range(line(0)..=line(u8::MAX));
         let ids = ids.filter(|((.., is_reminder), _)| !is_reminder);
@@ -171,7 +171,7 @@ impl Delivery {
         }
         if let Some((mut entry, by)) = self.waiting.put(entry) {
             self.settled.insert(entry.id);
-            entry.state = RowState::Superseded(by);
+            entry.state = OutboxEntryState::Superseded(by);
             cx.settle(entry);
         }
     }
@@ -188,7 +188,7 @@ impl Delivery {
             return;
         }
         self.waiting.remove(entry.id);
-        if entry.state == RowState::Pending {
+        if entry.state == OutboxEntryState::Pending {
             self.enqueue(entry, cx);
         } else {
             self.withdrawn(entry, cx);

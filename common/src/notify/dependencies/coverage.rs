@@ -8,7 +8,7 @@ use vigilmon_model::time::Time;
 
 use super::{COALESCE, Outage, RELATED_WITHIN, is_unrelated};
 use crate::incident::Incident;
-use crate::notify::matching::{Case, picks, silenced, silences};
+use crate::notify::matching::{MatchInput, select_channels, silenced, silences};
 use crate::notify::routing::Routing;
 use crate::notify::steps;
 
@@ -16,7 +16,7 @@ use crate::notify::steps;
 #[derive(Clone, Copy, Debug)]
 pub struct Dependent<'a> {
     /// The attributes that routes match on.
-    pub case: Case<'a>,
+    pub case: MatchInput<'a>,
     /// The time from which its escalation steps count.
     pub opened_at: Time,
     /// Whether any channel has been notified of it.
@@ -26,9 +26,9 @@ pub struct Dependent<'a> {
 impl<'a> Dependent<'a> {
     pub(super) fn of(incident: &'a Incident) -> Self {
         Self {
-            case: Case::of(incident),
+            case: MatchInput::of(incident),
             opened_at: opened_at(incident),
-            is_notified: incident.told.iter().any(|it| it.opened),
+            is_notified: incident.notified.iter().any(|it| it.opened),
         }
     }
 }
@@ -40,7 +40,7 @@ impl<'a> Dependent<'a> {
 pub fn expected(
     mut outage: Outage,
     ancestor: &Incident,
-    case: Case<'_>,
+    case: MatchInput<'_>,
     (passed_at, failed_at): (Time, Time),
     routing: &Routing,
     now: Time,
@@ -65,13 +65,13 @@ pub fn limit(
     routing: &Routing,
     now: Time,
 ) {
-    let case = Case::of(ancestor);
+    let case = MatchInput::of(ancestor);
     let at = outage.recovered_at.unwrap_or(now);
     let is_silenced = |to: &ChannelId| silenced(&case, Some(*to), routing, at).is_some();
     if !outage.is_ongoing() {
         // A resolved incident no longer lists the notifications that a silence held.
         outage.channels.extend(
-            picks(&case, &[], routing)
+            select_channels(&case, &[], routing)
                 .iter()
                 .map(|it| it.0)
                 .filter(is_silenced),
@@ -111,13 +111,13 @@ fn escalates_first(
 ) -> bool {
     let delay = |case| {
         Some(
-            steps::wanted(case, routing, |it| it != to)
+            steps::earliest(case, routing, |it| it != to)
                 .get(&to)?
                 .first
                 .after,
         )
     };
-    let case = Case::of(ancestor);
+    let case = MatchInput::of(ancestor);
     let (Some(ancestor_delay), Some(own_delay)) = (delay(&case), delay(&dependent.case)) else {
         return false;
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
-use crate::heartbeat::{HeartbeatFacts, Schedule};
+use crate::heartbeat::{HeartbeatDetails, Schedule};
 use crate::incident::Incident;
 
 /// Limits both the time until the next ping and the heartbeat's own grace period.
@@ -40,7 +40,7 @@ pub(super) fn longest(dependent: &Incident, minimum: Duration) -> Duration {
     })
 }
 
-fn heartbeat(incident: &Incident) -> Option<&HeartbeatFacts> {
+fn heartbeat(incident: &Incident) -> Option<&HeartbeatDetails> {
     incident
         .last_scoped()?
         .evidence

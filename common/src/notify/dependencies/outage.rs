@@ -7,7 +7,7 @@ use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, Resolution, ScheduledKind, Scope};
 use crate::notify::channel::event;
-use crate::notify::matching::{Case, SelectionRule, asks_for, picks};
+use crate::notify::matching::{MatchInput, SelectionRule, includes_event, select_channels};
 use crate::notify::routing::Routing;
 use crate::notify::{handoff, steps};
 
@@ -45,7 +45,7 @@ impl Outage {
                 | Resolution::Reassigned,
             ) => return None,
         };
-        let notified = incident.told.iter().filter(|it| it.opened);
+        let notified = incident.notified.iter().filter(|it| it.opened);
         let mut channels: BTreeSet<_> = notified.map(|it| it.channel).collect();
         if recovered_at.is_none() {
             channels.extend(upcoming(incident, notify, routing));
@@ -84,11 +84,11 @@ fn upcoming(
     notify: &[ChannelId],
     routing: &Routing,
 ) -> impl Iterator<Item = ChannelId> {
-    let entries = incident.scheduled.rows.iter();
+    let entries = incident.scheduled.entries.iter();
     let held = entries.filter(|entry| entry.kind == ScheduledKind::Held);
-    let routed = picks(&Case::of(incident), &[], routing).into_iter();
+    let routed = select_channels(&MatchInput::of(incident), &[], routing).into_iter();
     let routed = routed.filter(|(_, by)| {
-        matches!(by, SelectionRule::Route(_)) && asks_for(by.events(), event::OPENED)
+        matches!(by, SelectionRule::Route(_)) && includes_event(by.events(), event::OPENED)
     });
     let mut channels: BTreeSet<ChannelId> = routed.map(|(channel, _)| channel).collect();
     channels.extend(on_duty(incident, notify, routing));
@@ -109,8 +109,8 @@ fn on_duty(incident: &Incident, notify: &[ChannelId], routing: &Routing) -> Vec<
     if !routing.has_rotations() {
         return Vec::new();
     }
-    let mut picked = picks(&Case::of(incident), notify, routing);
-    picked.retain(|(to, by)| routing.is_on_duty(*to) && asks_for(by.events(), event::OPENED));
+    let mut picked = select_channels(&MatchInput::of(incident), notify, routing);
+    picked.retain(|(to, by)| routing.is_on_duty(*to) && includes_event(by.events(), event::OPENED));
     let escalated = handoff::escalated(incident, routing).into_keys();
     picked
         .into_iter()

@@ -11,8 +11,8 @@ use crate::incident::{Resolution, Scope};
 use crate::notify::body::Body;
 use crate::notify::channel::Route;
 use crate::notify::message::Message;
+use crate::notify::outbox::OutboxEntryState;
 use crate::notify::routing::Routing;
-use crate::notify::row::RowState;
 use crate::notify::testkit::{
     START, channel_id, heartbeat_incident, incident, route, routing, step, then,
 };
@@ -88,7 +88,7 @@ impl Fixture {
             return false;
         }
         let record = self.evaluate(self.now).dependencies;
-        let is_affected = affects_held_rows(&self.incident, &record);
+        let is_affected = affects_held_entries(&self.incident, &record);
         self.incident.scheduled.dependencies = record;
         is_affected
     }
@@ -137,7 +137,7 @@ impl Fixture {
     fn sent(&self, channel: u8) -> Vec<(&str, u64)> {
         let entries = self.entries.iter().filter(|entry| {
             entry.channel == channel_id(channel)
-                && entry.state == RowState::Pending
+                && entry.state == OutboxEntryState::Pending
                 && !entry.is_waiting()
         });
         let mut sent: Vec<_> = entries
@@ -205,7 +205,7 @@ fn a_dependent_that_recovers_in_the_grace_period_is_suppressed_without_a_resolut
         .iter()
         .map(|entry| entry.state.clone())
         .collect();
-    assert_eq!(states, [RowState::Suppressed(why.to_owned())]);
+    assert_eq!(states, [OutboxEntryState::Suppressed(why.to_owned())]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 
 use vigilmon_model::id::MonitorId;
-use vigilmon_model::monitor::draft::{HttpDraft, Known, MonitorDraft};
+use vigilmon_model::monitor::draft::{HttpDraft, MonitorDraft, ValidationContext};
 use vigilmon_model::name::Region;
 use vigilmon_model::time::Time;
 
@@ -27,9 +27,9 @@ fn monitor(notify: &[u8]) -> Monitor {
         labels: Some(BTreeMap::from([("team".to_owned(), "core".to_owned())])),
         ..MonitorDraft::default()
     };
-    let known = Known {
+    let known = ValidationContext {
         regions: Some(&regions),
-        ..Known::default()
+        ..ValidationContext::default()
     };
     let mut spec = draft.check(&known).unwrap();
     spec.notify = notify.iter().copied().map(channel_id).collect();
@@ -44,8 +44,8 @@ fn monitor(notify: &[u8]) -> Monitor {
     }
 }
 
-fn notified_channels(explanation: &Explanation) -> Vec<(u8, Option<u64>, Vec<By>)> {
-    let notified = explanation.heard.iter();
+fn notified_channels(explanation: &Explanation) -> Vec<(u8, Option<u64>, Vec<SelectedBy>)> {
+    let notified = explanation.selected.iter();
     notified
         .map(|h| {
             let after = h.after.map(|after| after.as_secs());
@@ -61,7 +61,7 @@ fn route_id(n: u8) -> RouteId {
 fn reasons(explanation: &Explanation) -> Vec<String> {
     let unmatched = explanation.passed.iter();
     unmatched
-        .flat_map(|p| p.because.iter())
+        .flat_map(|p| p.mismatches.iter())
         .map(|b| format!("{}: {}", b.matcher, b.text))
         .collect()
 }
@@ -71,7 +71,7 @@ fn default_routing_notifies_all_channels_of_global_incidents() {
     let all = explain(&monitor(&[]), &routing(&[1, 2], Vec::new()));
     let scopes: Vec<Scope> = all.iter().map(|e| e.scope).collect();
     assert_eq!(scopes, [Scope::Global, Scope::Regional]);
-    let default = || vec![By::Default];
+    let default = || vec![SelectedBy::Default];
     assert_eq!(
         notified_channels(&all[0]),
         [(1, None, default()), (2, None, default())]
@@ -86,8 +86,11 @@ fn default_routing_notifies_all_channels_of_global_incidents() {
 fn every_rule_that_selects_a_channel_is_listed() {
     let routes = vec![route(1, &[1]), route(2, &[1, 2])];
     let all = explain(&monitor(&[2]), &routing(&[1, 2], routes));
-    let both = vec![By::Route(route_id(1)), By::Route(route_id(2))];
-    let own = vec![By::Route(route_id(2)), By::Notify];
+    let both = vec![
+        SelectedBy::Route(route_id(1)),
+        SelectedBy::Route(route_id(2)),
+    ];
+    let own = vec![SelectedBy::Route(route_id(2)), SelectedBy::Notify];
     assert_eq!(
         notified_channels(&all[0]),
         [(1, None, both), (2, None, own)]
@@ -102,9 +105,9 @@ fn a_step_is_shown_only_if_it_would_notify_a_channel() {
     ];
     let all = explain(&monitor(&[]), &routing(&[1, 2, 3], routes));
     let expected = [
-        (1, None, vec![By::Route(route_id(1))]),
-        (2, None, vec![By::Route(route_id(2))]),
-        (3, Some(60), vec![By::Step(route_id(2), 1)]),
+        (1, None, vec![SelectedBy::Route(route_id(1))]),
+        (2, None, vec![SelectedBy::Route(route_id(2))]),
+        (3, Some(60), vec![SelectedBy::Step(route_id(2), 1)]),
     ];
     assert_eq!(notified_channels(&all[0]), expected);
 }
@@ -128,7 +131,7 @@ fn each_failed_matcher_is_listed_with_the_actual_value() {
         "label: requires tier=1, but the monitor has no tier label",
     ];
     assert_eq!(reasons(&all[0]), expected);
-    assert!(all[0].heard.is_empty());
+    assert!(all[0].selected.is_empty());
 }
 
 #[test]
@@ -147,7 +150,7 @@ fn a_heartbeat_has_only_global_incidents() {
         severity: Some("warning".to_owned()),
         ..HeartbeatDraft::default()
     };
-    let mut spec = draft.check(&Known::default()).unwrap();
+    let mut spec = draft.check(&ValidationContext::default()).unwrap();
     spec.notify = vec![channel_id(2)];
     let heartbeat = Heartbeat {
         id: MonitorId::from_bytes([1; 16]),
@@ -165,10 +168,10 @@ fn a_heartbeat_has_only_global_incidents() {
         (all[0].scope, all[0].severity),
         (Scope::Global, Severity::Warning)
     );
-    let route = vec![By::Route(route_id(1))];
+    let route = vec![SelectedBy::Route(route_id(1))];
     assert_eq!(
         notified_channels(&all[0]),
-        [(1, None, route), (2, None, vec![By::Notify])]
+        [(1, None, route), (2, None, vec![SelectedBy::Notify])]
     );
 }
 
@@ -193,7 +196,7 @@ fn only_warnings_that_a_monitor_can_raise_are_explained() {
         // Warnings are not escalated.
         assert_eq!(
             notified_channels(one),
-            [(2, None, vec![By::Route(route_id(2))])]
+            [(2, None, vec![SelectedBy::Route(route_id(2))])]
         );
         assert_eq!(
             reasons(one),
@@ -212,7 +215,7 @@ fn a_route_for_degraded_is_explained_without_a_latency_threshold() {
     assert_eq!(all[0].warning, Some("degraded"));
     assert_eq!(
         notified_channels(&all[0]),
-        [(1, None, vec![By::Route(route_id(1))])]
+        [(1, None, vec![SelectedBy::Route(route_id(1))])]
     );
 }
 
@@ -230,7 +233,7 @@ fn an_ancestors_escalation_holds_only_escalation_steps() {
         scope: Scope::Global,
         severity: Severity::Critical,
         warning: None,
-        heard: vec![
+        selected: vec![
             selected(1, None),
             selected(2, None),
             selected(3, step),

@@ -52,7 +52,7 @@ fn a_member_of_a_regional_route_awaits_no_resolution_after_a_handoff() {
 fn a_silence_defers_a_page_unless_it_holds_one_already() {
     let mut routing = routing(&[1], Vec::new());
     let notified = planned(&[Opened], &routing);
-    let outage = Case::of(&notified);
+    let outage = MatchInput::of(&notified);
     assert!(!defers_page(&outage, Some(&notified), &routing, START));
 
     routing

@@ -3,7 +3,7 @@ use vigilmon_model::monitor::Severity;
 
 use super::*;
 use crate::notify::channel::{Route, event};
-use crate::notify::matching::{Case, mismatches};
+use crate::notify::matching::{MatchInput, mismatches};
 use crate::notify::testkit::{matchers, route};
 
 fn labels(text: &str) -> BTreeMap<String, String> {
@@ -56,7 +56,7 @@ fn a_system_incident_fails_even_a_negated_matcher() {
         ..route(1, &[1])
     };
     assert_eq!(
-        mismatches(&system, &Case::system(Severity::Critical)).count(),
+        mismatches(&system, &MatchInput::system(Severity::Critical)).count(),
         1
     );
 }

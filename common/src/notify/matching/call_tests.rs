@@ -10,15 +10,15 @@ use super::*;
 use crate::fleet::system::{Cause, open};
 use crate::incident::IncidentLog;
 use crate::incident::TransitionKind::{Opened, Widened};
+use crate::notify::outbox::OutboxEntry;
 use crate::notify::plan::{outage_channels, plan};
 use crate::notify::reroute::reroute;
-use crate::notify::row::OutboxEntry;
 use crate::notify::service::twilio_call::TWILIO_CALL;
 use crate::notify::testkit::{
     START, add_rotation, channel, channel_id, incident, route, routing, service_channel, step,
     system_incident, then,
 };
-use crate::notify::unheard::{Watched, unheard};
+use crate::notify::unrouted::{Watched, unrouted};
 use crate::notify::{gaps, system};
 
 const CALL: u8 = 1;
@@ -76,11 +76,13 @@ fn no_rule_selects_a_call_channel_for_a_lower_severity_or_a_warning() {
         add_rotation(&mut routing, ROTATION, &[CALL]);
         let notify = Vec::from_iter(notify.map(channel_id));
         let selected = |severity, warning| {
-            let case = Case {
+            let case = MatchInput {
                 warning,
-                ..Case::outage(&name, &labels, severity)
+                ..MatchInput::outage(&name, &labels, severity)
             };
-            let immediate = picks(&case, &notify, &routing).into_iter().map(|it| it.0);
+            let immediate = select_channels(&case, &notify, &routing)
+                .into_iter()
+                .map(|it| it.0);
             numbers(immediate.chain(steps(&case, &routing).map(|it| it.channel)))
         };
         assert!(selected(Critical, None).contains(&CALL));
@@ -94,18 +96,18 @@ fn a_monitor_that_only_a_call_channel_matches_is_unrouted_unless_its_fallback_is
     let (name, labels) = (Name::parse("blog").unwrap(), BTreeMap::new());
     let blog = heartbeat(&name, &labels, Severity::Warning);
     let mut routing = with_call(vec![route(1, &[CALL])]);
-    let unrouted = unheard([blog], &routing);
+    let found = unrouted([blog], &routing);
     assert!(
-        unrouted
+        found
             .remedy
             .starts_with("call channels receive only critical alerts")
     );
-    let case = Case::outage(&name, &labels, blog.severity);
+    let case = MatchInput::outage(&name, &labels, blog.severity);
     assert_eq!(numbers(outage_channels(&case, &[], &routing)), [PUSH]);
 
     let call = routing.channels.get_mut(&channel_id(CALL)).unwrap();
     (call.fallback, call.disabled) = (Some(channel_id(PUSH)), Some(String::new()));
-    assert_eq!(unheard([blog], &routing).names, []);
+    assert_eq!(unrouted([blog], &routing).names, []);
 }
 
 #[test]
@@ -122,7 +124,7 @@ fn a_call_channel_counts_as_a_fallback_only_for_critical_incidents() {
     let (name, labels) = (Name::parse("blog").unwrap(), BTreeMap::new());
     for (severity, is_covered) in [(Critical, true), (Severity::Warning, false)] {
         let blog = heartbeat(&name, &labels, severity);
-        let is_routed = unheard([blog], &routing).names.is_empty();
+        let is_routed = unrouted([blog], &routing).names.is_empty();
 
         let mut incident = system_incident(ReasonCode::ClockOff, "agent");
         incident.severity = severity;
@@ -189,7 +191,7 @@ fn a_wrong_clock_and_an_expiring_certificate_reach_a_channel_but_do_not_call() {
         let recipients = |code| {
             let cause = Cause {
                 code,
-                about: "subject".to_owned(),
+                resource: "subject".to_owned(),
                 summary: String::new(),
                 affected: Vec::new(),
                 since: START,

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 
 use super::{Body, Marker, Message, Zone, dependents, shift, with_local_texts};
 use crate::incoming::{self, ListEntry};
@@ -118,7 +118,7 @@ impl Message {
         let groups = grouped(&bodies);
         let count = |(group, bodies): (&Group, &Vec<&Body>)| {
             if *group == Group::OnCall {
-                return counted(bodies.len(), "on-call shift");
+                return pluralize(bodies.len(), "on-call shift");
             }
             let label = group.label_and_marker().0.to_lowercase();
             format!("{} {label}", bodies.len())
@@ -210,7 +210,7 @@ fn entry(body: &Body) -> String {
         return shift::summary(shift);
     }
     match dependents(&body.data) {
-        Some(count) => format!("{} ({})", name(body), counted(count, "dependent")),
+        Some(count) => format!("{} ({})", name(body), pluralize(count, "dependent")),
         None => name(body).to_owned(),
     }
 }

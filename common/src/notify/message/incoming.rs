@@ -1,7 +1,7 @@
 //! Renders the events of an incoming alert, which fires and resolves instead of being down or up.
 
 use super::{Marker, Message, reason, span};
-use crate::incident::MonitorFacts;
+use crate::incident::MonitorDetails;
 use crate::incoming::with_source_line;
 use crate::notify::body::{Data, IncidentPart, MonitorPart, TransitionPart};
 use crate::notify::zone::Zone;
@@ -9,7 +9,7 @@ use crate::notify::zone::Zone;
 impl Data {
     pub(in crate::notify) fn is_incoming(&self) -> bool {
         let monitor = self.monitor.as_ref();
-        monitor.is_some_and(|it| it.kind == MonitorFacts::INCOMING)
+        monitor.is_some_and(|it| it.kind == MonitorDetails::INCOMING)
     }
 }
 
@@ -71,7 +71,7 @@ mod tests {
         let mut alert = incident(Scope::Global);
         alert.id = vigilmon_model::id::IncidentId::from_bytes([id; 16]);
         if let Subject::Monitor(facts) = &mut alert.subject {
-            facts.kind = MonitorFacts::INCOMING.to_owned();
+            facts.kind = MonitorDetails::INCOMING.to_owned();
             facts.name = format!("Disk{id}");
         }
         kinds.iter().for_each(|kind| step(&mut alert, *kind));

@@ -1,6 +1,6 @@
 //! Renders uptime reports: a summary for every channel, and a table of monitors for email.
 
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 
 use super::{Marker, Message, span};
 use crate::incoming::ListEntry;
@@ -38,7 +38,7 @@ pub(super) fn of_report(report: &Summary) -> Message {
         (0, _) => "none match this report in this period".to_owned(),
         (total, _) if report.uptime_percent.is_none() => total.to_string(),
         (total, 0) => format!("{total}, with no outages"),
-        (total, outages) => format!("{total}, with {}", counted(outages, "outage")),
+        (total, outages) => format!("{total}, with {}", pluralize(outages, "outage")),
     };
     message.add_fact("Monitors", monitors);
     if let Some(share) = partial_coverage(report.uptime_percent, report.coverage_percent) {
@@ -89,7 +89,7 @@ pub fn rows(report: &Summary) -> Vec<Row> {
         let details = [
             late_start(monitor, report),
             (!down.is_zero()).then(|| format!("{} down", span(down))),
-            (monitor.outages > 0).then(|| counted(monitor.outages, "outage")),
+            (monitor.outages > 0).then(|| pluralize(monitor.outages, "outage")),
             (!maintenance.is_zero()).then(|| format!("{} maintenance", span(maintenance))),
             partial_coverage(monitor.uptime_percent, monitor.coverage_percent)
                 .map(|it| format!("{it} observed")),

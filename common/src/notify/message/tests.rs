@@ -56,9 +56,9 @@ fn a_region_is_passing_only_if_it_checked_after_the_failure_began() {
         step(&mut incident, Opened);
         let opened = incident.transitions.last_mut().unwrap();
         let regions = &mut opened.evidence.as_mut().unwrap().regions;
-        regions[0].standing = VoteState::Passing;
+        regions[0].vote_state = VoteState::Passing;
         for region in regions {
-            let (outcome, age) = match region.standing {
+            let (outcome, age) = match region.vote_state {
                 VoteState::Passing => (OutcomeKind::Up, age_of_up_vote),
                 VoteState::Failing | VoteState::Stale | VoteState::Abstaining => {
                     (OutcomeKind::Down, 5)
@@ -69,8 +69,8 @@ fn a_region_is_passing_only_if_it_checked_after_the_failure_began() {
                 outcome: Some(outcome),
                 reason: Some(Reason::new(ReasonCode::HttpStatus, "503")),
                 age: Duration::from_secs(age),
-                run_started: None,
-                run_length: 1,
+                streak_started_at: None,
+                streak_length: 1,
                 trace: None,
             });
         }
@@ -430,7 +430,7 @@ fn every_event_shows_its_times_in_the_zone_of_the_channel() {
 
 #[test]
 fn times_in_a_system_summary_are_converted_in_notifications_and_digests() {
-    let mut incident = system_incident(ReasonCode::OwnDowntime, "pings");
+    let mut incident = system_incident(ReasonCode::CoordinatorDowntime, "pings");
     step(&mut incident, Opened);
     let mut body = Body::of_transition(&incident, "").unwrap();
     let system = body.data.system.as_mut().unwrap();

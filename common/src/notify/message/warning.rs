@@ -100,7 +100,7 @@ mod tests {
             at: START,
             reason,
             monitor,
-            told: Vec::new(),
+            notified: Vec::new(),
         };
         let body = Body::of_warning(&warning, "https://mon.example.org/");
         let again = Body::from_json(&body.to_json()).unwrap();

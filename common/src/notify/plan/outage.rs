@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use vigilmon_model::id::ChannelId;
 
 use crate::notify::channel::event;
-use crate::notify::matching::{Case, SelectionRule, asks_for, picks};
+use crate::notify::matching::{MatchInput, SelectionRule, includes_event, select_channels};
 use crate::notify::routing::Routing;
 
 /// Returns the channels to notify when a monitor is down below its quorum, including the silenced
@@ -16,14 +16,14 @@ use crate::notify::routing::Routing;
 /// there are none, the default channels are notified, as for any other system incident.
 #[must_use]
 pub fn outage_channels(
-    monitor: &Case<'_>,
+    monitor: &MatchInput<'_>,
     notify: &[ChannelId],
     routing: &Routing,
 ) -> BTreeSet<ChannelId> {
-    let system = Case::system(monitor.severity);
-    let own = picks(monitor, notify, routing).into_iter();
-    let own = own.filter(|(_, by)| asks_for(by.events(), event::OPENED));
-    let routed = picks(&system, &[], routing).into_iter();
+    let system = MatchInput::system(monitor.severity);
+    let own = select_channels(monitor, notify, routing).into_iter();
+    let own = own.filter(|(_, by)| includes_event(by.events(), event::OPENED));
+    let routed = select_channels(&system, &[], routing).into_iter();
     let routed = routed.filter(|(_, by)| matches!(by, SelectionRule::Route(_)));
     let mut channels: BTreeSet<_> = own.chain(routed).map(|(channel, _)| channel).collect();
     if channels.is_empty() {
@@ -36,7 +36,7 @@ pub fn outage_channels(
 mod tests {
     use super::*;
     use crate::fleet::system;
-    use crate::fleet::unjudged::outages;
+    use crate::fleet::unevaluated::outages;
     use crate::incident::{IncidentLog, NotifiedChannel, Scope};
     use crate::notify::channel::Route;
     use crate::notify::plan::plan;
@@ -53,9 +53,9 @@ mod tests {
     fn a_system_route_does_not_add_a_channel_that_was_left_out() {
         let routes = vec![for_events(1, "system"), for_events(2, "system")];
         let routing = routing(&[1, 2], routes);
-        let cause = outages::cause(outages::about(1), &[], &BTreeSet::new(), START);
+        let cause = outages::cause(outages::resource(1), &[], &BTreeSet::new(), START);
         let mut incident = system::open(&mut IncidentLog::default(), cause, routing.epoch, START);
-        incident.told = vec![NotifiedChannel {
+        incident.notified = vec![NotifiedChannel {
             channel: channel_id(1),
             events: Vec::new(),
             opened: false,
@@ -77,7 +77,7 @@ mod tests {
         ] {
             let routing = routing(&[1, 2, 3, 4], routes);
             let notify: Vec<_> = notify.into_iter().map(channel_id).collect();
-            let found = outage_channels(&Case::of(&incident), &notify, &routing);
+            let found = outage_channels(&MatchInput::of(&incident), &notify, &routing);
             let expected = expected.iter().copied().map(channel_id).collect();
             assert_eq!(found, expected);
         }

@@ -440,9 +440,9 @@ proptest! {
                 selected.entry(entry.channel).or_default().push(entry.event);
             }
         }
-        for recipient in &incident.told {
+        for recipient in &incident.notified {
             let selected = selected.get(&recipient.channel).cloned().unwrap_or_default();
-            let subscribes_to = |event| asks_for(&recipient.events, event);
+            let subscribes_to = |event| includes_event(&recipient.events, event);
             if recipient.opened {
                 prop_assert_eq!(selected.first().map(String::as_str), Some(OPENED_EVENT));
                 prop_assert_eq!(selected.iter().filter(|e| *e == OPENED_EVENT).count(), 1);

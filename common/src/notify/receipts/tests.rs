@@ -3,7 +3,7 @@ use crate::incident::TransitionKind::{
     Acknowledged, Flapping, Narrowed, Opened, Resolved, Widened,
 };
 use crate::notify::channel::Route;
-use crate::notify::row::RowState;
+use crate::notify::outbox::OutboxEntryState;
 use crate::notify::service::Service;
 use crate::notify::testkit::{
     START, channel_id, incident, route, routing, service_channel, step, system_incident, then,
@@ -41,14 +41,15 @@ fn a_repaired_channel_receives_the_page_that_it_missed_once() {
             let entry = apply(&mut incident, *kind, &routing).remove(0);
             incident = record(&incident, &entry).unwrap();
         }
-        let held = [2, 3]
-            .map(|id| resend::row(&incident, channel_id(1), &routing, START, &mut || id).unwrap());
+        let held = [2, 3].map(|id| {
+            resend::entry(&incident, channel_id(1), &routing, START, &mut || id).unwrap()
+        });
         let [first, second] = held.map(|it| {
             silenced::decide(it, &mut incident, &[], &routing, START, &mut || 4).remove(0)
         });
-        assert!(first.state == RowState::Pending && !first.is_waiting());
+        assert!(first.state == OutboxEntryState::Pending && !first.is_waiting());
         assert_eq!(first.event, event);
-        assert!(matches!(second.state, RowState::Suppressed(_)));
+        assert!(matches!(second.state, OutboxEntryState::Suppressed(_)));
     }
 }
 
@@ -62,7 +63,7 @@ fn a_skipped_narrowing_is_sent_again_only_to_a_channel_without_the_opening() {
         }
         let narrowing = apply(&mut incident, Narrowed, &routing).remove(0);
         incident = record(&incident, &narrowing).unwrap_or(incident);
-        let again = resend::row(&incident, channel_id(1), &routing, START, &mut || 2);
+        let again = resend::entry(&incident, channel_id(1), &routing, START, &mut || 2);
         assert_eq!(again.is_none(), has_opening);
     }
 }

@@ -9,7 +9,7 @@ use super::*;
 use crate::incident::Scope;
 use crate::incident::TransitionKind::{self, Acknowledged, Opened, Resolved};
 use crate::notify::channel::Route;
-use crate::notify::row::RowState;
+use crate::notify::outbox::OutboxEntryState;
 use crate::notify::silenced::decide;
 use crate::notify::testkit::{
     START, add_rotation, channel_id, incident, overrides, route, routing, step, then,
@@ -128,7 +128,7 @@ impl Outage {
     fn sent(&self, channel: u8) -> Vec<(&str, u64)> {
         let entries = self.entries.iter().filter(|entry| {
             entry.channel == channel_id(channel)
-                && entry.state == RowState::Pending
+                && entry.state == OutboxEntryState::Pending
                 && !entry.is_waiting()
         });
         entries
@@ -268,12 +268,12 @@ fn an_upgrade_keeps_waiting_reminders_steps_and_held_notifications() {
     outage.silence(45).channels.push(channel_id(2));
     outage.transition(Opened);
     outage.until(20);
-    let scheduled = outage.incident.scheduled.rows.clone();
+    let scheduled = outage.incident.scheduled.entries.clone();
     assert_eq!(outage.upgrade(), 0);
     assert!(
         scheduled
             .iter()
-            .all(|entry| outage.incident.scheduled.rows.contains(entry))
+            .all(|entry| outage.incident.scheduled.entries.contains(entry))
     );
     outage.until(50);
     let reminded = [("reminder", 5), ("reminder", 15), ("reminder", 35)];

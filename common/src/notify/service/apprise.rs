@@ -31,7 +31,7 @@ pub static APPRISE: Service = Service {
     ],
     check,
     requests,
-    answer: outcome,
+    classify_response: outcome,
     ..Service::DEFAULT
 };
 
@@ -98,7 +98,7 @@ fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
         ));
     }
     // `details` is not quoted: it is the log of Apprise, which can contain destination URLs.
-    let outcome = reply.api_answer(reply.json()["error"].as_str(), settings);
+    let outcome = reply.api_outcome(reply.json()["error"].as_str(), settings);
     match (reply.status, settings.get(TAG)) {
         (401, _) => outcome.with_hint("set --apprise to https://USER:PASSWORD@HOST/notify/KEY"),
         (404, _) => outcome.with_hint("check the path and the key in --apprise"),

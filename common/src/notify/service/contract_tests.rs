@@ -12,7 +12,7 @@ use crate::incident::{Incident, Scope, TransitionKind};
 use crate::notify::channel::event;
 use crate::notify::chat;
 use crate::notify::delivery::{Failure, FailureKind};
-use crate::notify::matching::Case;
+use crate::notify::matching::MatchInput;
 use crate::notify::message::Fact;
 use crate::notify::template::samples;
 use crate::notify::testkit::{
@@ -108,10 +108,10 @@ fn routing_skips_exactly_what_a_service_does_not_send() {
             .channels
             .insert(channel_id(1), service_channel(1, service));
         for (body, severity, warning) in cases.iter().cloned() {
-            let case = Case {
+            let case = MatchInput {
                 severity,
                 warning,
-                ..Case::of(&outage)
+                ..MatchInput::of(&outage)
             };
             let is_dropped = (service.requests)(&settings(), &testkit::outgoing(body)).is_empty();
             assert_eq!(

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use url::Url;
 
-use super::{Place, Reply, Request, Service, Setting, Site, URL, redacted_excerpt, url_secrets};
+use super::{Reply, Request, Service, Setting, Site, URL, UrlType, redacted_excerpt, url_secrets};
 use crate::notify::chat;
 use crate::notify::delivery::{DeliveryOutcome, FailureKind};
 use crate::notify::message::{Fact, Message, RUNBOOK};
@@ -31,11 +31,11 @@ pub static DISCORD: Service = Service {
     )
     .labeled("Webhook URL")],
     requests: |settings, outgoing| vec![request(settings.get(URL), &outgoing.message)],
-    answer: |settings, reply| outcome(settings.get(URL), reply),
+    classify_response: |settings, reply| outcome(settings.get(URL), reply),
     site: Some(Site {
         kinds: &["discord", "slack"],
         hosts: &HOSTS,
-        place,
+        url_type,
         remedy: "in Discord, choose Edit channel > Integrations > Webhooks > Copy webhook URL, \
             and pass the URL to `--discord`; it starts with https://discord.com/api/webhooks/",
     }),
@@ -77,7 +77,7 @@ pub(super) fn outcome(url: &str, reply: &Reply) -> DeliveryOutcome {
     let code = error.code.filter(|code| *code != 0);
     let shown = code.map(|code| format!(" (code {code})"));
     let text = format!("{}{}", error.message, shown.unwrap_or_default());
-    let mut outcome = reply.answer(&redacted_excerpt(&text, &secrets));
+    let mut outcome = reply.outcome(&redacted_excerpt(&text, &secrets));
     if let DeliveryOutcome::Failed(failure) = &mut outcome {
         let wait = error.retry_after;
         let wait = wait.and_then(|value| Endpoint::of(url).retry_after(value));
@@ -89,12 +89,12 @@ pub(super) fn outcome(url: &str, reply: &Reply) -> DeliveryOutcome {
     outcome
 }
 
-fn place(url: &Url) -> Option<Place> {
+fn url_type(url: &Url) -> Option<UrlType> {
     if Endpoint::is_discord_webhook(url.as_str()) {
-        return Some(Place::Webhook);
+        return Some(UrlType::Webhook);
     }
     let host = url.host_str().unwrap_or_default().trim_end_matches('.');
-    (is_discord(url) || host == INVITES).then_some(Place::Page)
+    (is_discord(url) || host == INVITES).then_some(UrlType::Page)
 }
 
 /// The JSON that is posted for a message.

@@ -25,7 +25,7 @@ pub static GOOGLE_CHAT: Service = Service {
     .labeled("Webhook URL")],
     check,
     requests,
-    answer: outcome,
+    classify_response: outcome,
     // A space accepts one message per second. The rest is a margin for varying latency.
     min_interval: Some(Duration::from_millis(1_500)),
     ..Service::DEFAULT
@@ -97,7 +97,7 @@ fn escape(text: &str) -> String {
 }
 
 fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
-    let outcome = reply.api_answer(reply.json()["error"]["message"].as_str(), settings);
+    let outcome = reply.api_outcome(reply.json()["error"]["message"].as_str(), settings);
     match reply.status {
         400 | 401 | 403 | 404 => outcome
             .with_hint("check that the webhook exists, and set --google-chat to its whole URL"),

@@ -26,7 +26,7 @@ pub static GOTIFY: Service = Service {
     ],
     headers: |settings| vec![("X-Gotify-Key", settings.get(ACCESS_TOKEN).to_owned())],
     requests,
-    answer: outcome,
+    classify_response: outcome,
     ..Service::DEFAULT
 };
 
@@ -50,7 +50,7 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
 }
 
 fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
-    let outcome = reply.api_answer(reply.json()["errorDescription"].as_str(), settings);
+    let outcome = reply.api_outcome(reply.json()["errorDescription"].as_str(), settings);
     match reply.status {
         401 | 403 => outcome.with_hint("set --access-token to a token from Gotify's Apps page"),
         404 | 405 => outcome.with_hint("set --gotify to the URL of the Gotify server"),

@@ -33,7 +33,7 @@ pub static HOME_ASSISTANT: Service = Service {
     headers: bearer,
     check,
     requests,
-    answer: outcome,
+    classify_response: outcome,
     caveat: Some("Home Assistant does not report a failed push; confirm that it arrived"),
     // With concurrent requests, a revoked token would fail several logins before the first 401.
     connection_limit: Some(1),
@@ -113,7 +113,7 @@ fn escape(text: &str) -> String {
 }
 
 fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
-    let outcome = reply.api_answer(reply.json()["message"].as_str(), settings);
+    let outcome = reply.api_outcome(reply.json()["message"].as_str(), settings);
     match reply.status {
         // The response is the same for an unknown action and for an untrusted reverse proxy.
         400 => outcome.with_hint(&format!(

@@ -96,12 +96,12 @@ impl Reply {
         serde_json::from_slice(&self.body).unwrap_or_default()
     }
 
-    /// As [`Self::answer`], quoting the service's error without the channel's settings. If there is
+    /// As [`Self::outcome`], quoting the service's error without the channel's settings. If there is
     /// no `error`, the first line of the body is quoted.
     #[must_use]
     pub fn quoting(&self, error: Option<&str>, settings: &Settings) -> DeliveryOutcome {
         let body = String::from_utf8_lossy(&self.body);
-        self.answer(&redacted_excerpt(
+        self.outcome(&redacted_excerpt(
             error.unwrap_or(&body),
             &settings.secrets(),
         ))
@@ -109,7 +109,7 @@ impl Reply {
 
     /// As [`Self::quoting`], but a 2xx response also fails if its body is a web page or reports an error.
     #[must_use]
-    pub fn api_answer(&self, error: Option<&str>, settings: &Settings) -> DeliveryOutcome {
+    pub fn api_outcome(&self, error: Option<&str>, settings: &Settings) -> DeliveryOutcome {
         let failure = self.false_success(&settings.secrets());
         failure.unwrap_or_else(|| self.quoting(error, settings))
     }
@@ -130,7 +130,7 @@ impl Reply {
             };
             is_error.then(|| self.undelivered(&format!("{field} {value}"), &SentSecrets::default()))
         };
-        rejection().unwrap_or_else(|| self.answer(""))
+        rejection().unwrap_or_else(|| self.outcome(""))
     }
 
     /// The failures that any service can return with a 2xx status: a sign-in page or web client at its

@@ -31,7 +31,7 @@ pub static JIRA: Service = Service {
     address: "https://api.atlassian.com/jsm/ops/integration",
     headers: |settings| vec![("Authorization", format!("GenieKey {}", settings.get(KEY)))],
     requests,
-    answer: outcome,
+    classify_response: outcome,
     opens_alert: Some(pager::opens_alert),
     caveat: Some("the request is only queued; confirm in Jira that it was processed"),
     ..Service::DEFAULT
@@ -116,7 +116,7 @@ fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     // The message of a validation error only refers to `errors`.
     let fields = error["errors"].as_object();
     let detail = fields.and_then(|fields| fields.values().next()?.as_str());
-    let outcome = reply.api_answer(detail.or(error["message"].as_str()), settings);
+    let outcome = reply.api_outcome(detail.or(error["message"].as_str()), settings);
     match reply.status {
         401 => outcome.with_hint("set --jira to the key of an API integration that is turned on"),
         _ => pager::with_rate_limit_pause(outcome, reply),

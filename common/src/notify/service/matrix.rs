@@ -37,7 +37,7 @@ pub static MATRIX: Service = Service {
     headers: bearer,
     check,
     requests,
-    answer: outcome,
+    classify_response: outcome,
     ..Service::DEFAULT
 };
 
@@ -83,7 +83,7 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
 
 fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     let error = reply.json();
-    let outcome = reply.api_answer(error["error"].as_str(), settings);
+    let outcome = reply.api_outcome(error["error"].as_str(), settings);
     match reply.status {
         401 => outcome.with_hint("sign in again and set --access-token to the new token"),
         403 => {

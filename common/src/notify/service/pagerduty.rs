@@ -30,7 +30,7 @@ pub static PAGERDUTY: Service = Service {
     address: "https://events.pagerduty.com/v2/enqueue",
     check,
     requests,
-    answer: outcome,
+    classify_response: outcome,
     opens_alert: Some(pager::opens_alert),
     caveat: Some("the event is only queued; confirm in PagerDuty that the service received it"),
     ..Service::DEFAULT
@@ -117,6 +117,6 @@ fn payload(message: &Message, body: &Body) -> Value {
 }
 
 fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
-    let outcome = reply.api_answer(reply.json()["errors"][0].as_str(), settings);
+    let outcome = reply.api_outcome(reply.json()["errors"][0].as_str(), settings);
     pager::with_rate_limit_pause(outcome, reply)
 }

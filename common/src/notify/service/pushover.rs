@@ -48,7 +48,7 @@ pub static PUSHOVER: Service = Service {
     address: "https://api.pushover.net",
     check,
     requests,
-    answer: outcome,
+    classify_response: outcome,
     // Repetitions are cancelled by incident ID, which a digest does not have.
     no_digests_if: Some((PRIORITY, EMERGENCY)),
     connection_limit: Some(2),
@@ -167,7 +167,7 @@ fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     {
         return reply.undelivered(text, &settings.secrets());
     }
-    let outcome = reply.api_answer(error["errors"][0].as_str(), settings);
+    let outcome = reply.api_outcome(error["errors"][0].as_str(), settings);
     // An invalid parameter appears as a key. Pushover blocks clients that keep causing 4xx responses.
     let is_invalid = |parameter: &str| error[parameter].is_string();
     match reply.status {

@@ -8,7 +8,7 @@ use super::{
     endpoint, phone_number, redacted_excerpt, split_endpoint, url_secrets,
 };
 use crate::notify::chat;
-use crate::notify::delivery::{Failure, FailureKind, Refusal};
+use crate::notify::delivery::{Failure, FailureKind, RejectedRecipient};
 
 pub static SIGNAL: Service = Service {
     name: "signal",
@@ -28,7 +28,7 @@ pub static SIGNAL: Service = Service {
     ],
     check,
     requests,
-    answer: outcome,
+    classify_response: outcome,
     ..Service::DEFAULT
 };
 
@@ -75,7 +75,7 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
 
 fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     let error = reply.json();
-    let mut outcome = reply.api_answer(error["error"].as_str(), settings);
+    let mut outcome = reply.api_outcome(error["error"].as_str(), settings);
     if outcome == DeliveryOutcome::Delivered {
         return accepted(settings, reply, &error);
     }
@@ -104,29 +104,30 @@ fn accepted(settings: &Settings, reply: &Reply, body: &Value) -> DeliveryOutcome
     let errors = results
         .iter()
         .filter_map(|it| it["errors"]["recipients"].as_array());
-    let refusals: Vec<Refusal> = errors.flatten().map(|it| refusal(it, &secrets)).collect();
-    if refusals.is_empty() {
+    let rejected_recipients: Vec<RejectedRecipient> =
+        errors.flatten().map(|it| rejection(it, &secrets)).collect();
+    if rejected_recipients.is_empty() {
         DeliveryOutcome::Delivered
     } else if !settings.get(TO).starts_with("group.") {
         // The channel has no other recipient, so a retry repeats nothing.
-        reply.undelivered(&Refusal::told(&refusals), &secrets)
+        reply.undelivered(&RejectedRecipient::summary(&rejected_recipients), &secrets)
     } else {
         DeliveryOutcome::ByReceiver {
             reached: true,
-            refusals,
+            rejected_recipients,
         }
     }
 }
 
 /// It is permanent, because a retry would repeat the notification for the rest of the group.
-fn refusal(error: &Value, secrets: &SentSecrets) -> Refusal {
+fn rejection(error: &Value, secrets: &SentSecrets) -> RejectedRecipient {
     let field = |key: &str| {
         let text = error[key].as_str().filter(|text| !text.is_empty());
         text.map(|text| redacted_excerpt(text, secrets))
     };
     let receiver = ["number", "username", "uuid"].into_iter().find_map(field);
     let reason = field("reason").unwrap_or_else(|| "not reached".to_owned());
-    Refusal {
+    RejectedRecipient {
         receiver: receiver.unwrap_or_else(|| "unknown recipient".to_owned()),
         failure: Failure::new(FailureKind::Permanent, reason),
     }

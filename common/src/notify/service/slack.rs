@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use url::Url;
 
 use super::discord::{self, Endpoint};
-use super::{Place, Reply, Request, Service, Setting, Site, URL, classify_plain_response};
+use super::{Reply, Request, Service, Setting, Site, URL, UrlType, classify_plain_response};
 use crate::notify::chat;
 use crate::notify::delivery::DeliveryOutcome;
 use crate::notify::message::{DESCRIPTION, Fact, Message, RUNBOOK};
@@ -35,11 +35,11 @@ pub static SLACK: Service = Service {
     )
     .labeled("Webhook URL")],
     requests: |settings, outgoing| vec![request(settings.get(URL), &outgoing.message)],
-    answer: |settings, reply| outcome(settings.get(URL), reply),
+    classify_response: |settings, reply| outcome(settings.get(URL), reply),
     site: Some(Site {
         kinds: &["slack"],
         hosts: &[HOOKS],
-        place,
+        url_type,
         remedy: "create a webhook at https://api.slack.com/apps (your app > Incoming Webhooks), \
             and pass its URL to `--slack`; it starts with https://hooks.slack.com/services/",
     }),
@@ -76,7 +76,7 @@ fn request(url: &str, message: &Message) -> Request {
 fn is_rocket_chat(url: &str) -> bool {
     Url::parse(url).is_ok_and(|url| {
         let mut path = url.path().split('/').filter(|part| !part.is_empty());
-        place(&url).is_none() && path.nth_back(2) == Some("hooks")
+        url_type(&url).is_none() && path.nth_back(2) == Some("hooks")
     })
 }
 
@@ -88,7 +88,7 @@ fn outcome(url: &str, reply: &Reply) -> DeliveryOutcome {
     }
 }
 
-fn place(url: &Url) -> Option<Place> {
+fn url_type(url: &Url) -> Option<UrlType> {
     let host = url.host_str().unwrap_or_default().trim_end_matches('.');
     let below = host.strip_suffix(DOMAIN)?;
     if !below.is_empty() && !below.ends_with('.') {
@@ -96,12 +96,12 @@ fn place(url: &Url) -> Option<Place> {
     }
     let mut path = url.path().split('/').filter(|part| !part.is_empty());
     match (host, path.next(), path.next()) {
-        (HOOKS, Some("services"), Some(_)) => Some(Place::Webhook),
+        (HOOKS, Some("services"), Some(_)) => Some(UrlType::Webhook),
         // Workflows may accept any payload.
         (HOOKS, Some("workflows" | "triggers"), Some(_)) => None,
         // The legacy format: `TEAM.slack.com/services/hooks/incoming-webhook?token=…`.
-        (_, Some("services"), Some("hooks")) => Some(Place::Webhook),
-        _ => Some(Place::Page),
+        (_, Some("services"), Some("hooks")) => Some(UrlType::Webhook),
+        _ => Some(UrlType::Page),
     }
 }
 

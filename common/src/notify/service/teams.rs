@@ -35,7 +35,7 @@ pub static TEAMS: Service = Service {
     ],
     check,
     requests,
-    answer: outcome,
+    classify_response: outcome,
     caveat: Some("check the workflow's run history to confirm that it was posted"),
     // The Teams connector's limit for posts by the Flow bot. The webhook responds with 202 regardless.
     rate_limit: Some(RateLimit {
@@ -98,7 +98,7 @@ fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     if reply.is_success() && body.contains("endpoint returned HTTP error") {
         return reply.undelivered(&body, &settings.secrets());
     }
-    reply.api_answer(None, settings)
+    reply.api_outcome(None, settings)
 }
 
 fn card(message: &Message) -> Value {

@@ -39,7 +39,7 @@ pub static TELEGRAM: Service = Service {
     address: "https://api.telegram.org",
     check,
     requests,
-    answer: outcome,
+    classify_response: outcome,
     moved: |reply| {
         Some((
             CHAT,
@@ -159,6 +159,6 @@ fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     let error = reply.json();
     let wait = error["parameters"]["retry_after"].as_u64();
     reply
-        .api_answer(error["description"].as_str().or(Some("")), settings)
+        .api_outcome(error["description"].as_str().or(Some("")), settings)
         .with_retry_after(wait.map(Duration::from_secs))
 }

@@ -45,7 +45,9 @@ pub(super) fn reply(status: u16, body: &str) -> Reply {
 
 #[track_caller]
 pub(super) fn failure(service: &Service, settings: &Settings, status: u16, body: &str) -> Failure {
-    let DeliveryOutcome::Failed(failure) = (service.answer)(settings, &reply(status, body)) else {
+    let DeliveryOutcome::Failed(failure) =
+        (service.classify_response)(settings, &reply(status, body))
+    else {
         panic!("{service:?} treats {status} as a success");
     };
     failure

@@ -33,7 +33,7 @@ pub static TWILIO: Service = Service {
     content_type: FORM,
     headers,
     requests,
-    answer: outcome,
+    classify_response: outcome,
     caveat: Some("the SMS is only queued; confirm that it arrived"),
     ..Service::DEFAULT
 };
@@ -180,7 +180,7 @@ pub(super) fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
         Some(code) => format!("error {code}: {text}"),
         None => text.to_owned(),
     });
-    let outcome = reply.api_answer(text.as_deref(), settings);
+    let outcome = reply.api_outcome(text.as_deref(), settings);
     match code {
         Some(INVALID_NUMBER) => outcome.disabling(),
         Some(OPTED_OUT) => outcome

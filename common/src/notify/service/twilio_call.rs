@@ -45,7 +45,7 @@ pub static TWILIO_CALL: Service = Service {
     address: TWILIO.address,
     content_type: TWILIO.content_type,
     headers: twilio::headers,
-    answer: twilio::outcome,
+    classify_response: twilio::outcome,
     ..Service::DEFAULT
 };
 

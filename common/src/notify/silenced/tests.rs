@@ -91,7 +91,7 @@ impl Outage {
     fn sent(&self) -> impl Iterator<Item = &OutboxEntry> {
         self.entries
             .iter()
-            .filter(|entry| entry.state == RowState::Pending && !entry.is_waiting())
+            .filter(|entry| entry.state == OutboxEntryState::Pending && !entry.is_waiting())
     }
 
     /// The events sent to a channel, each with its minute.
@@ -190,7 +190,7 @@ fn a_resolution_or_acknowledgment_suppresses_a_held_entry_with_the_reason() {
         outage.transitions(&[Opened, kind]).until(999);
         let [
             OutboxEntry {
-                state: RowState::Suppressed(reason),
+                state: OutboxEntryState::Suppressed(reason),
                 ..
             },
         ] = &outage.entries[..]

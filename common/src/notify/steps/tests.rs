@@ -75,11 +75,11 @@ impl Fixture {
     /// Fires the first waiting step and returns why it was suppressed.
     fn suppression_reason(&mut self) -> String {
         match self.fire(0, START + 60 * MINUTE).state {
-            RowState::Suppressed(why) => why,
-            other @ (RowState::Pending
-            | RowState::Sent(_)
-            | RowState::Superseded(_)
-            | RowState::Dead(_)) => {
+            OutboxEntryState::Suppressed(why) => why,
+            other @ (OutboxEntryState::Pending
+            | OutboxEntryState::Sent(_)
+            | OutboxEntryState::Superseded(_)
+            | OutboxEntryState::Dead(_)) => {
                 panic!("{other:?}")
             }
         }
@@ -101,7 +101,12 @@ fn a_step_waits_from_the_commit_of_the_opening() {
     };
     assert_eq!(entry.channel, channel_id(2));
     assert_eq!(entry.next_at, START + 5 * MINUTE);
-    let notified: Vec<ChannelId> = fixture.incident.told.iter().map(|t| t.channel).collect();
+    let notified: Vec<ChannelId> = fixture
+        .incident
+        .notified
+        .iter()
+        .map(|t| t.channel)
+        .collect();
     assert_eq!(
         notified,
         [channel_id(1)],
@@ -121,7 +126,7 @@ fn a_widening_from_global_to_global_restarts_the_steps_only_after_an_acknowledgm
     let fired = fixture.fire(0, START + 5 * MINUTE);
     assert_eq!(
         (fired.is_waiting(), fired.state),
-        (false, RowState::Pending)
+        (false, OutboxEntryState::Pending)
     );
 
     let mut fixture = Fixture::new(Scope::Global, escalating());
@@ -154,7 +159,7 @@ fn a_due_step_sends_the_current_state_and_its_channel_gets_the_resolution() {
     let entry = fixture.fire(0, due);
     assert_eq!(
         (entry.state.clone(), entry.created_at, entry.next_at),
-        (RowState::Pending, due, due)
+        (OutboxEntryState::Pending, due, due)
     );
     assert_eq!(entry.key, fixture.waiting[0].key);
     let body = Body::from_json(&entry.body).unwrap();
@@ -213,7 +218,7 @@ fn widening_clears_the_acknowledgment_and_restarts_escalation() {
             .contains("the incident widened")
     );
     let entry = fixture.fire(1, START + 7 * MINUTE);
-    assert!(!entry.is_waiting() && entry.state == RowState::Pending);
+    assert!(!entry.is_waiting() && entry.state == OutboxEntryState::Pending);
     assert_ne!(fixture.waiting[0].key, fixture.waiting[1].key);
 }
 
@@ -232,7 +237,7 @@ fn narrowing_keeps_the_escalation_timer_of_regional_routes() {
     let (early, late) = (START + MINUTE, START + 5 * MINUTE);
     assert_eq!(lines, [(2, 1, late), (3, 1, early), (2, 2, late)]);
     let global_step = fixture.fire(1, early);
-    assert!(matches!(global_step.state, RowState::Suppressed(_)));
+    assert!(matches!(global_step.state, OutboxEntryState::Suppressed(_)));
     assert!(!fixture.fire(2, late).is_waiting());
 }
 
@@ -397,7 +402,7 @@ proptest! {
                     continue;
                 }
                 desk.waiting.remove(which);
-                if entry.state == RowState::Pending {
+                if entry.state == OutboxEntryState::Pending {
                     prop_assert_eq!(desk.incident.status, IncidentStatus::Open);
                     prop_assert!(!entry.body.is_empty());
                     prop_assert!(keys.insert(entry.key.clone()), "two outbox entries share an idempotency key");
@@ -408,7 +413,7 @@ proptest! {
         desk.transition(Resolved);
         for entry in &desk.waiting {
             let entry = fire(entry.clone(), &mut desk.incident, &desk.routing, START + 60 * MINUTE);
-            prop_assert_eq!(entry.state, RowState::Suppressed(OVER.to_owned()));
+            prop_assert_eq!(entry.state, OutboxEntryState::Suppressed(OVER.to_owned()));
         }
         for channel in 1..=5 {
             let selected: Vec<&str> = desk.notified().into_iter().filter(|t| t.0 == channel).map(|t| t.1).collect();
@@ -416,8 +421,8 @@ proptest! {
             prop_assert!(begun <= 1, "notified of the opening twice: {selected:?}");
             if begun == 1 {
                 prop_assert_eq!(selected[0], "incident.opened");
-                let recipient = desk.incident.told.iter().find(|t| t.channel == channel_id(channel)).unwrap();
-                let due = asks_for(&recipient.events, event::RESOLVED);
+                let recipient = desk.incident.notified.iter().find(|t| t.channel == channel_id(channel)).unwrap();
+                let due = includes_event(&recipient.events, event::RESOLVED);
                 prop_assert_eq!(selected.last() == Some(&"incident.resolved"), due);
             }
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vigilmon_model::id::ChannelId;
 
-use super::{Listed, Member};
+use super::{CoordinatorRecord, Member};
 
 /// Allows for two lost packets.
 pub const CONNECTION_TEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,20 +28,21 @@ const ANNOUNCED_WITHIN: Duration = Duration::from_secs(5);
 /// no handover starts an upgrade.
 #[must_use]
 pub fn successors(
-    members: &[Listed],
+    members: &[CoordinatorRecord],
     leader: &Member,
     last_handover: Option<Duration>,
     now: Duration,
-) -> Vec<Listed> {
+) -> Vec<CoordinatorRecord> {
     if last_handover.is_some_and(|at| now < at + INTERVAL_MIN) {
         return Vec::new();
     }
-    let is_eligible = |it: &&Listed| {
+    let is_eligible = |it: &&CoordinatorRecord| {
         it.member.identity != leader.identity
             && !it.is_gone()
             && (&it.member.version, it.member.format) == (&leader.version, leader.format)
     };
-    let mut eligible: Vec<Listed> = members.iter().filter(is_eligible).cloned().collect();
+    let mut eligible: Vec<CoordinatorRecord> =
+        members.iter().filter(is_eligible).cloned().collect();
     eligible.sort_by_key(|it| it.since);
     eligible
 }
@@ -161,7 +162,12 @@ impl IsolationTimer {
         }
     }
 
-    pub fn tick(&mut self, arrivals: Arrivals, successors: &[Listed], now: Duration) -> Isolation {
+    pub fn tick(
+        &mut self,
+        arrivals: Arrivals,
+        successors: &[CoordinatorRecord],
+        now: Duration,
+    ) -> Isolation {
         let before = std::mem::replace(&mut self.seen, arrivals);
         if arrivals.probes != before.probes || successors.is_empty() {
             self.probed_at = now;
@@ -196,10 +202,10 @@ mod tests {
         Duration::from_secs(n)
     }
 
-    fn listed(name: &str, since: i64) -> Listed {
+    fn listed(name: &str, since: i64) -> CoordinatorRecord {
         let mut member = Member::default();
         member.identity.name = name.to_owned();
-        Listed {
+        CoordinatorRecord {
             member,
             leads: false,
             since: Time::from_secs(since),

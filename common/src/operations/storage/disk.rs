@@ -157,7 +157,7 @@ fn compare(
     } else if is_below(inodes, min_inodes) {
         (
             inodes,
-            vigilmon_model::plural::counted(inodes.free, "inode"),
+            vigilmon_model::plural::pluralize(inodes.free, "inode"),
         )
     } else if is_near(bytes, min_bytes) || is_near(inodes, min_inodes) {
         return Level::Marginal;

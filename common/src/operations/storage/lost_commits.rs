@@ -7,13 +7,13 @@ use vigilmon_model::time::Time;
 use super::{Snapshot, timestamp};
 use crate::fleet::system::Cause;
 use crate::incident::{Author, Incident, Resolution, Subject, TransitionKind};
-use crate::uptime::{MARK_EVERY, Mark, Marked};
+use crate::uptime::{MARK_EVERY, MarkState, UptimeMark};
 
 /// Returns the time up to which the database is known to be complete. `term_start` is the start of
 /// the last leadership term that it contains.
 #[must_use]
-pub fn complete_until(marks: &[Mark], term_start: Time) -> Time {
-    let running = marks.iter().filter(|mark| mark.what == Marked::Running);
+pub fn complete_until(marks: &[UptimeMark], term_start: Time) -> Time {
+    let running = marks.iter().filter(|mark| mark.state == MarkState::Running);
     // A mark is written during the minute that it covers.
     let written = running.filter_map(|mark| Some(mark.to? - MARK_EVERY));
     written.fold(term_start, Time::max)
@@ -56,7 +56,7 @@ pub fn cause(
     affected.extend(resolved.iter().map(|incident| {
         let name = match &incident.subject {
             Subject::Monitor(monitor) => &monitor.name,
-            Subject::System(system) => &system.about,
+            Subject::System(system) => &system.resource,
         };
         format!("incident {} of {name} (closed)", incident.id)
     }));
@@ -69,7 +69,7 @@ pub fn cause(
     );
     Cause {
         code: ReasonCode::StoreFailing,
-        about: format!("database failover at {}", to.to_rfc3339()),
+        resource: format!("database failover at {}", to.to_rfc3339()),
         summary,
         affected,
         since: from,
@@ -83,8 +83,8 @@ mod tests {
 
     #[test]
     fn the_lost_period_starts_with_the_minute_of_the_last_mark() {
-        let marks = [Mark {
-            what: Marked::Running,
+        let marks = [UptimeMark {
+            state: MarkState::Running,
             from: Time::EPOCH,
             to: Some(Time::from_secs(600)),
         }];

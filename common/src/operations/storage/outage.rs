@@ -11,7 +11,7 @@ use vigilmon_model::id::{ChannelId, Epoch, IncidentId, MonitorId, ProjectId};
 use vigilmon_model::identity::system_incident_id;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::time::Time;
 
 use super::timestamp;
@@ -19,9 +19,9 @@ use crate::cluster::Identity;
 use crate::fleet::system::{self, Cause, cause_key};
 use crate::incident::{Author, Incident, IncidentLog, Resolution, TransitionKind};
 use crate::notify::delivery::unstored::mark_fallbacks;
+use crate::notify::outbox::{OutboxEntry, OutboxEntryState};
 use crate::notify::plan::plan;
 use crate::notify::routing::Routing;
-use crate::notify::row::{OutboxEntry, RowState};
 use crate::notify::system::recipients;
 
 const ABOUT: &str = "store";
@@ -35,7 +35,7 @@ pub fn key() -> String {
 fn cause(summary: String, affected: Vec<String>, since: Time) -> Cause {
     Cause {
         code: ReasonCode::StoreFailing,
-        about: ABOUT.to_owned(),
+        resource: ABOUT.to_owned(),
         summary,
         affected,
         since,
@@ -45,7 +45,7 @@ fn cause(summary: String, affected: Vec<String>, since: Time) -> Cause {
 
 /// One outage of the store.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Outage {
+pub struct StoreOutage {
     /// The ID of its incident.
     pub id: IncidentId,
     pub since: Time,
@@ -74,7 +74,7 @@ pub enum AlertState {
     Notified,
 }
 
-impl Outage {
+impl StoreOutage {
     /// `number` identifies the outage to every process that reports it: the interrupted leadership
     /// term, or the time of the failure. The epoch is not used, because a failover can change it.
     #[must_use]
@@ -178,7 +178,7 @@ fn immediate_entries(
     now: Time,
 ) -> Vec<OutboxEntry> {
     let mut entries = plan(incident, to, routing, now, &mut || 0);
-    entries.retain(|entry| entry.state == RowState::Pending && !entry.is_waiting());
+    entries.retain(|entry| entry.state == OutboxEntryState::Pending && !entry.is_waiting());
     entries
 }
 
@@ -260,12 +260,12 @@ impl Report {
         let finding = match named.len() {
             0 if self.is_incomplete => "the results for that period could not be read".to_owned(),
             count if self.is_incomplete => {
-                format!("at least {} had failed checks", counted(count, "monitor"))
+                format!("at least {} had failed checks", pluralize(count, "monitor"))
             }
             0 if self.has_results => "no reported check failed in that period".to_owned(),
             // Agents may have reported results that were compacted since, which the report omits.
             0 => "no results for that period were available for this report".to_owned(),
-            count => format!("{} had failed checks", counted(count, "monitor")),
+            count => format!("{} had failed checks", pluralize(count, "monitor")),
         };
         let summary = format!(
             "monitoring was interrupted from {} to {} UTC because the store or the coordinator was \
@@ -276,7 +276,7 @@ impl Report {
         let describe = |(name, failures): (String, &Failures)| {
             format!(
                 "{name} (failed in {} between {} and {} UTC)",
-                counted(failures.regions.len(), "region"),
+                pluralize(failures.regions.len(), "region"),
                 timestamp(failures.first),
                 timestamp(failures.last),
             )
@@ -336,8 +336,8 @@ mod tests {
     #[test]
     fn an_unresolved_outage_is_found_among_the_incidents() {
         let now = Time::from_secs(10);
-        assert!(Outage::find_open([].iter()).is_none());
-        let (incident, _) = Outage::new(1, now).open("disk full", &Routing::default(), now);
-        assert!(Outage::find_open([incident].iter()).is_some());
+        assert!(StoreOutage::find_open([].iter()).is_none());
+        let (incident, _) = StoreOutage::new(1, now).open("disk full", &Routing::default(), now);
+        assert!(StoreOutage::find_open([incident].iter()).is_some());
     }
 }

@@ -12,9 +12,9 @@ use std::time::Duration;
 use vigilmon_model::id::IncidentId;
 use vigilmon_model::time::Time;
 
-use super::outage::{AlertState, Outage};
+use super::outage::{AlertState, StoreOutage};
 use super::timers::{LeaderTimer, PROBE_INTERVAL};
-use crate::cluster::{HOLD, LEASE, Moment};
+use crate::cluster::{ClockReading, HOLD, LEASE};
 
 /// How much longer a standby waits than a former leader, which knows the cause best.
 const STANDBY_DELAY: Duration = Duration::from_secs(10);
@@ -62,19 +62,19 @@ pub struct PeerStatus {
     /// Whether it forwards requests to a leader. Older versions do not report this.
     pub forwards: bool,
     /// The store outage that it tracks. Older versions do not report it.
-    pub outage: Option<(Outage, AlertState)>,
+    pub outage: Option<(StoreOutage, AlertState)>,
 }
 
 /// What this coordinator has reported. The caller owns it, because stalls are reported as outages too.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Alert {
-    pub current: Option<(Outage, AlertState)>,
+    pub current: Option<(StoreOutage, AlertState)>,
     /// Other coordinators may notice the end of an outage slightly later.
     pub last_ended: Option<IncidentId>,
 }
 
 impl Alert {
-    fn outage(self) -> Option<Outage> {
+    fn outage(self) -> Option<StoreOutage> {
         Some(self.current?.0)
     }
 
@@ -84,7 +84,7 @@ impl Alert {
 
     /// The outage whose alert another coordinator has advanced the furthest.
     #[must_use]
-    pub fn furthest(self, peers: &[Option<PeerStatus>]) -> Option<(Outage, AlertState)> {
+    pub fn furthest(self, peers: &[Option<PeerStatus>]) -> Option<(StoreOutage, AlertState)> {
         let outages = peers.iter().flatten().filter_map(|it| it.outage);
         let ongoing = outages.filter(|(it, _)| Some(it.id) != self.last_ended);
         ongoing.max_by_key(|(_, state)| *state)
@@ -128,12 +128,12 @@ pub enum Input {
 #[derive(Debug, Eq, PartialEq)]
 pub enum Effect {
     /// Report this to probes, unless an outage has been notified.
-    Publish(Outage, AlertState),
+    Publish(StoreOutage, AlertState),
     Probe,
     /// Test whether any recipient of the published outage accepts a connection.
     TestChannels,
     Notify {
-        outage: Outage,
+        outage: StoreOutage,
         reason: String,
         /// Whether the database or every peer confirms that there is no leader.
         is_certain: bool,
@@ -179,7 +179,7 @@ pub struct OutageProtocol {
     probe_at: Duration,
     is_probing: bool,
     /// The outage that was claimed before the current probe.
-    claim: Option<Outage>,
+    claim: Option<StoreOutage>,
 }
 
 impl OutageProtocol {
@@ -191,7 +191,7 @@ impl OutageProtocol {
         }
     }
 
-    pub fn on(&mut self, input: Input, alert: Alert, now: Moment) -> Vec<Effect> {
+    pub fn on(&mut self, input: Input, alert: Alert, now: ClockReading) -> Vec<Effect> {
         match input {
             Input::DatabaseFailed(cause) => {
                 self.reaches_database = false;
@@ -227,7 +227,10 @@ impl OutageProtocol {
                 abandoned_for,
             } => {
                 if let (Some(since), None) = (self.reportable(abandoned_for, now), alert.current) {
-                    return vec![Effect::Publish(Outage::new(term, since), AlertState::Known)];
+                    return vec![Effect::Publish(
+                        StoreOutage::new(term, since),
+                        AlertState::Known,
+                    )];
                 }
             }
             Input::Serving => {
@@ -268,13 +271,13 @@ impl OutageProtocol {
     /// The start of a database outage, if it is long enough to be reported. This process may have started
     /// during the outage, so the age of an abandoned lease counts too.
     #[must_use]
-    pub fn reportable(&self, abandoned_for: Duration, now: Moment) -> Option<Time> {
+    pub fn reportable(&self, abandoned_for: Duration, now: ClockReading) -> Option<Time> {
         let failure = self.failure.as_ref().filter(|it| it.has_database_error)?;
         let lasted = failure.timer.total(now.monotonic).max(abandoned_for);
         (lasted >= self.alert_after).then(|| failure.since.min(now.wall - lasted))
     }
 
-    fn fail(&mut self, timer: LeaderTimer, cause: Cause, now: Moment) -> &mut Failure {
+    fn fail(&mut self, timer: LeaderTimer, cause: Cause, now: ClockReading) -> &mut Failure {
         let failure = self.failure.get_or_insert(Failure {
             timer,
             since: now.wall - timer.total(now.monotonic),
@@ -293,7 +296,7 @@ impl OutageProtocol {
         failure
     }
 
-    fn fail_with_database(&mut self, cause: Cause, now: Moment) -> &mut Failure {
+    fn fail_with_database(&mut self, cause: Cause, now: ClockReading) -> &mut Failure {
         let failure = self.fail(LeaderTimer::start(now.monotonic), cause, now);
         failure.has_database_error = true;
         if !failure.has_other_leader {
@@ -337,7 +340,9 @@ impl OutageProtocol {
         }
         // Any other term may continue and fail again, which must not repeat the idempotency keys.
         let number = failure.led_term.unwrap_or(failure.since.as_millis());
-        let own = alert.outage().unwrap_or(Outage::new(number, failure.since));
+        let own = alert
+            .outage()
+            .unwrap_or(StoreOutage::new(number, failure.since));
         self.claim = Some(own);
         vec![Effect::Publish(own, AlertState::Claimed), Effect::Probe]
     }

@@ -163,10 +163,10 @@ mod tests {
         ];
         for (delay, probes, expected) in cases {
             let (mut timer, mut events, mut now) = (StallTimer::settled(secs(delay)), vec![], 0);
-            for &took in probes.iter().chain(&[2; 100]) {
-                for age in (2..=took).step_by(2) {
+            for &duration in probes.iter().chain(&[2; 100]) {
+                for age in (2..=duration).step_by(2) {
                     now += 2;
-                    timer.tick(age == took);
+                    timer.tick(age == duration);
                     record(&mut events, timer.due().is_some(), timer.is_settled(), now);
                 }
             }

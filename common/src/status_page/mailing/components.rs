@@ -76,21 +76,21 @@ impl Tracker {
         if let Some(outage) = tracked {
             self.copy_outage(outage, &component.keys);
         }
-        let is_down = |it: &status_page::EntryStatus| it.standing.status == PublicStatus::Down;
+        let is_down = |it: &status_page::EntryStatus| it.status.status == PublicStatus::Down;
         let is_ending =
             tracked.is_some_and(|it| it.outage.ended_at.is_none()) && !members.iter().any(is_down);
         let mut is_flapping = false;
         for (&watched, member) in component.members.iter().zip(&mut members) {
             if is_ending || is_down(member) {
-                let standing = &mut member.standing;
+                let entry_status = &mut member.status;
                 let entry = EntryStatus {
                     watched,
-                    status: standing.status,
-                    since: standing.since,
+                    status: entry_status.status,
+                    since: entry_status.since,
                 };
                 match without_flapping(entry, tracked.is_some_and(|it| it.is_announced)) {
-                    Some(it) => standing.since = it.since,
-                    None => (standing.status, is_flapping) = (PublicStatus::Degraded, true),
+                    Some(it) => entry_status.since = it.since,
+                    None => (entry_status.status, is_flapping) = (PublicStatus::Degraded, true),
                 }
             }
         }
@@ -99,7 +99,7 @@ impl Tracker {
         else {
             return Vec::new();
         };
-        let (status, mut since) = (combined.standing.status, combined.standing.since);
+        let (status, mut since) = (combined.status.status, combined.status.since);
         let has_lost_member = || {
             let before = former.iter().find(|it| it.has_name_of(component));
             before.is_some_and(|it| it.members.iter().any(|id| !component.members.contains(id)))

@@ -33,7 +33,7 @@ pub struct Tracker {
     /// False until the first review, which records the older maintenance windows without an event.
     pub is_reviewed: bool,
     /// The number of the newest post that needs no further email.
-    pub posted: u64,
+    pub last_post_number: u64,
     /// At most one for each entry.
     pub outages: Vec<TrackedOutage>,
     /// The announced windows that have not ended.
@@ -45,7 +45,7 @@ impl Tracker {
         Self {
             enabled_at: now,
             is_reviewed: false,
-            posted,
+            last_post_number: posted,
             outages: Vec::new(),
             windows: Vec::new(),
         }
@@ -55,8 +55,8 @@ impl Tracker {
     pub(super) fn review(&mut self, page: &Observation<'_>, now: Time) -> Vec<(Time, Event)> {
         let mut events = Vec::new();
         for post in page.posts {
-            if post.number > self.posted {
-                self.posted = post.number;
+            if post.number > self.last_post_number {
+                self.last_post_number = post.number;
                 events.push((post.at, Event::Post(post.number)));
             }
         }

@@ -62,18 +62,18 @@ impl Affected {
         let mut shown = measured;
         if let Some(&impact) = self.current.get(&entry) {
             shown = EntryStatus {
-                standing: worse(impact, measured.standing),
+                status: worse(impact, measured.status),
                 inactivity: None,
             };
         }
-        let standing = &mut shown.standing;
+        let entry_status = &mut shown.status;
         // A measured outage may have interrupted a lesser impact.
-        if standing.status != PublicStatus::Down {
-            standing.since = standing.since.max(measured.standing.since);
+        if entry_status.status != PublicStatus::Down {
+            entry_status.since = entry_status.since.max(measured.status.since);
         }
         for &(id, former, ended_at) in &self.ended {
-            if id == entry && former.status > standing.status {
-                standing.since = standing.since.max(ended_at);
+            if id == entry && former.status > entry_status.status {
+                entry_status.since = entry_status.since.max(ended_at);
             }
         }
         shown
@@ -93,9 +93,9 @@ impl PageDetails {
         for notice in self.notices(posts) {
             let affected = self.affected_by(&notice);
             all.ended.extend(affected.ended);
-            for (id, standing) in affected.current {
-                let worst = all.current.entry(id).or_insert(standing);
-                *worst = worse(*worst, standing);
+            for (id, entry_status) in affected.current {
+                let worst = all.current.entry(id).or_insert(entry_status);
+                *worst = worse(*worst, entry_status);
             }
         }
         all

@@ -215,18 +215,18 @@ fn an_entry_is_at_least_degraded_until_all_its_notices_are_resolved() {
     let id = MonitorId::from_bytes([1; 16]);
     let shown = |page: &Page| {
         [Up, Unknown, Maintenance, Down].map(|status| {
-            let standing = PageEntryStatus {
+            let entry_status = PageEntryStatus {
                 status,
                 since: Time::EPOCH,
             };
             let measured = EntryStatus {
-                standing,
+                status: entry_status,
                 inactivity: None,
             };
             page.details
                 .affected(&page.posts)
                 .status(id, measured)
-                .standing
+                .status
                 .status
         })
     };
@@ -261,16 +261,16 @@ fn a_status_begins_when_a_worse_one_ends() {
         page.affects = impact.into_iter().map(|it| (id, it)).collect();
         page.post(status, title).unwrap();
         page.posts.last_mut().unwrap().at = Time::from_secs(now);
-        let standing = PageEntryStatus {
+        let entry_status = PageEntryStatus {
             status: PublicStatus::Up,
             since: Time::from_secs(up_since),
         };
         let measured = EntryStatus {
-            standing,
+            status: entry_status,
             inactivity: None,
         };
         let shown = page.details.affected(&page.posts).status(id, measured);
-        assert_eq!(shown.standing.since, Time::from_secs(expected), "{now}");
+        assert_eq!(shown.status.since, Time::from_secs(expected), "{now}");
     }
 }
 

@@ -106,12 +106,12 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
 pub(super) async fn warn_about_settings(ctx: &Viewer, steps: &mut [v1::ConfigStep], plan: &Plan) {
     let mut lookups = Vec::new();
     for save in &plan.channels {
-        if let Some(former) = &save.former {
+        if let Some(former) = &save.before {
             lookups.push(async move {
-                let open = arrived_incidents(ctx, former, Some(&save.now.kind)).await;
+                let open = arrived_incidents(ctx, former, Some(&save.after.kind)).await;
                 let warning =
-                    former.changed_settings_warning(&save.now, open.iter().map(Arc::as_ref));
-                (save.now.name.as_str(), warning)
+                    former.changed_settings_warning(&save.after, open.iter().map(Arc::as_ref));
+                (save.after.name.as_str(), warning)
             });
         }
     }
@@ -139,7 +139,7 @@ async fn arrived_incidents(
     if !open.is_empty() {
         // An unresponsive notifier must not prevent the change.
         let pending = ctx.pending_deliveries(channel).await.unwrap_or_default();
-        let pending = Vec::from_iter(pending.into_iter().map(|it| it.row));
+        let pending = Vec::from_iter(pending.into_iter().map(|it| it.entry));
         open.retain(|it| !lacks_opening(it, channel.id, &pending));
     }
     open

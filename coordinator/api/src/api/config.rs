@@ -17,7 +17,7 @@ use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::gaps::filtered_webhooks_warning;
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::objective::{Objective, Relabeling};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
 use vigilmon_common::removal::Cause;
@@ -26,12 +26,12 @@ use vigilmon_common::rotation::handoff_warning;
 use vigilmon_common::status_page::PasswordHash;
 use vigilmon_engine::channels::InputSource;
 use vigilmon_engine::engine::{
-    Configuration, DesiredConfiguration, DesiredMonitors, MonitorOutline, Plan, PlanExtras,
-    WantedChannel, WantedRegion,
+    Configuration, DesiredChannel, DesiredConfiguration, DesiredMonitors, DesiredRegion,
+    MonitorOutline, Plan, PlanExtras,
 };
 use vigilmon_proto::convert::channel::{report_from_wire, rotation_from_wire};
 use vigilmon_proto::convert::monitor::draft_over;
-use vigilmon_proto::convert::route::{self, unheard_to_wire};
+use vigilmon_proto::convert::route::{self, unrouted_to_wire};
 use vigilmon_proto::convert::spec::moved_secrets;
 use vigilmon_proto::convert::{heartbeat, objective, silence};
 use vigilmon_proto::v1;
@@ -246,9 +246,9 @@ impl Planned {
 fn notes(ctx: &Viewer, plan: &Plan) -> Vec<String> {
     let defaults = ctx.directory().default_regions();
     let omission = plan.monitors.iter().find_map(|save| {
-        let regions = &save.now.spec.regions;
+        let regions = &save.after.spec.regions;
         let is_unchanged = save
-            .former
+            .before
             .as_ref()
             .is_some_and(|it| it.spec.regions == *regions);
         (!is_unchanged).then(|| defaults.omission(regions))?
@@ -284,7 +284,7 @@ fn plan_steps(
     let mut steps = ChangeList::of(current, plan).steps(plan, extras);
     let now = ctx.now();
     let with_agents = ctx.directory().regions_with_agents(now);
-    let saved = plan.monitors.iter().map(|save| &save.now);
+    let saved = plan.monitors.iter().map(|save| &save.after);
     let warnings: BTreeMap<&str, String> = saved
         .filter(|monitor| !monitor.paused)
         .filter_map(|m| {
@@ -307,8 +307,8 @@ fn plan_steps(
             .iter_mut()
             .filter(|it| it.object == Object::Channel.as_str());
         for (step, save) in channel_steps.zip(&plan.channels) {
-            let id = save.now.id;
-            if save.former.is_some()
+            let id = save.after.id;
+            if save.before.is_some()
                 && let Some(warning) =
                     handoff_warning(id, &current.calendar(), &after.calendar(), now)
             {
@@ -316,7 +316,7 @@ fn plan_steps(
             }
             let calendar = after.calendar();
             let leftovers = calendar.leftover_overrides_warning(id, &current.calendar(), now);
-            let former = save.former.as_ref();
+            let former = save.before.as_ref();
             for warning in leftovers
                 .into_iter()
                 .chain(calendar.partial_overrides_warning(id, &current.calendar(), now))
@@ -328,7 +328,7 @@ fn plan_steps(
             // `report_warnings` scans all channels.
             let has_report =
                 |id| current.reports.contains_key(&id) || after.reports.contains_key(&id);
-            if !has_report(id) && !save.now.fallback.is_some_and(has_report) {
+            if !has_report(id) && !save.after.fallback.is_some_and(has_report) {
                 continue;
             }
             for warning in after.report_warnings(id, current.reports.get(&id)) {
@@ -350,7 +350,7 @@ fn plan_steps(
             .iter_mut()
             .filter(|it| it.object == Object::Route.as_str());
         for (step, save) in route_steps.zip(&plan.routes) {
-            if let Some(warning) = filtered_webhooks_warning(&save.now, &after.channels) {
+            if let Some(warning) = filtered_webhooks_warning(&save.after, &after.channels) {
                 add_warning(&mut step.advice, &warning);
             }
         }
@@ -359,8 +359,8 @@ fn plan_steps(
         .iter_mut()
         .filter(|it| it.object == Object::StatusPage.as_str());
     for (step, save) in page_steps.zip(&plan.status_pages) {
-        if let Some(former) = &save.former
-            && let Some(warning) = super::mailing::stop_warning(ctx, former, &save.now)
+        if let Some(former) = &save.before
+            && let Some(warning) = super::mailing::stop_warning(ctx, former, &save.after)
         {
             add_warning(&mut step.advice, &warning);
         }
@@ -478,7 +478,7 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
             ));
             plan.audit_detail = audit_detail;
             plan.unchanged += unchanged_objectives;
-            unrouted = unheard_to_wire(&current.silenced_by(&after));
+            unrouted = unrouted_to_wire(&current.silenced_by(&after));
         }
         Ok(Planned {
             extras,
@@ -492,7 +492,7 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
     let planned = work.await;
     let planned = planned.map_err(|error| ApiError::Internal(error.to_string()))??;
     for save in planned.plan.iter().flat_map(|plan| &plan.status_pages) {
-        super::trust::authorize_host(ctx, save.former.as_ref(), &save.now)?;
+        super::trust::authorize_host(ctx, save.before.as_ref(), &save.after)?;
     }
     Ok(planned)
 }
@@ -518,7 +518,7 @@ impl Converter<'_> {
         prune: Option<v1::Prune>,
     ) -> Result<(DesiredConfiguration, Vec<MonitorOutline>)> {
         let regions = wire.regions.into_iter().enumerate();
-        let regions = regions.map(|(index, region)| WantedRegion {
+        let regions = regions.map(|(index, region)| DesiredRegion {
             private: self.marks_private(index, &region),
             name: region.id,
             display_name: region.display_name,
@@ -549,7 +549,7 @@ impl Converter<'_> {
             let is_rotation = matches!(channel.kind, Some(v1::channel::Kind::Rotation(_)));
             let channel = self.channel(&path, channel, stored);
             let report = self.report(report, &channel, is_rotation, stored, &mut nested);
-            self.problems.extend_below(&path, nested);
+            self.problems.extend_with_prefix(&path, nested);
             desired.reports.extend(name.map(|name| (name, report)));
             desired.channels.push(channel);
         }
@@ -567,7 +567,7 @@ impl Converter<'_> {
                 .routes
                 .push(route::draft_from_wire(route, &mut nested));
             self.problems
-                .extend_below(&format!("routes[{index}]"), nested);
+                .extend_with_prefix(&format!("routes[{index}]"), nested);
         }
         let mut outlines = Vec::with_capacity(monitors.len());
         for (index, encoded) in monitors.iter().enumerate() {
@@ -598,7 +598,7 @@ impl Converter<'_> {
                 }
             }
             self.problems
-                .extend_below(&format!("monitors[{index}]"), nested);
+                .extend_with_prefix(&format!("monitors[{index}]"), nested);
             outlines.push(MonitorOutline::of(&draft));
         }
         for (index, heartbeat) in wire.heartbeats.into_iter().enumerate() {
@@ -623,7 +623,7 @@ impl Converter<'_> {
             let paused = requested_pause(spec.paused, heartbeat.paused, stored.is_none());
             desired.paused.extend(name.zip(paused));
             self.problems
-                .extend_below(&format!("heartbeats[{index}]"), nested);
+                .extend_with_prefix(&format!("heartbeats[{index}]"), nested);
             desired.heartbeats.push(draft);
         }
         for (index, page) in pages.into_iter().enumerate() {
@@ -640,7 +640,7 @@ impl Converter<'_> {
             };
             let draft = page.into_draft(self.ctx, stored.or(restored), &mut nested);
             self.problems
-                .extend_below(&format!("status_pages[{index}]"), nested);
+                .extend_with_prefix(&format!("status_pages[{index}]"), nested);
             desired.status_pages.push(draft);
         }
         for (list, entries, drafts) in [
@@ -655,7 +655,7 @@ impl Converter<'_> {
                     &mut nested,
                 ));
                 self.problems
-                    .extend_below(&format!("{list}[{index}]"), nested);
+                    .extend_with_prefix(&format!("{list}[{index}]"), nested);
             }
         }
         Ok((desired, outlines))
@@ -686,7 +686,7 @@ impl Converter<'_> {
     fn report(
         &mut self,
         input: Option<v1::ChannelReport>,
-        channel: &WantedChannel,
+        channel: &DesiredChannel,
         is_rotation: bool,
         stored: Option<&Channel>,
         problems: &mut Problems,
@@ -715,7 +715,7 @@ impl Converter<'_> {
         path: &str,
         input: v1::Channel,
         stored: Option<&Channel>,
-    ) -> WantedChannel {
+    ) -> DesiredChannel {
         let mut nested = Problems::none();
         let checker = self.ctx.channel_checker();
         let source = match self.extras.is_undo() {
@@ -738,7 +738,7 @@ impl Converter<'_> {
             stored.map(|it| &it.time_zone),
             &mut nested,
         );
-        self.problems.extend_below(path, nested);
+        self.problems.extend_with_prefix(path, nested);
         let kind = sealed.map(|(kind, generated_secrets)| {
             self.generated_secrets
                 .extend(generated_secrets.map(|secret| v1::MadeSecret {
@@ -747,7 +747,7 @@ impl Converter<'_> {
                 }));
             kind
         });
-        WantedChannel {
+        DesiredChannel {
             name: input.name,
             kind,
             fallback: input.fallback,
@@ -789,7 +789,7 @@ fn problems_to_wire(problems: &Problems) -> Vec<v1::ConfigProblem> {
         wire.push(v1::ConfigProblem {
             message: format!(
                 "{} not shown",
-                counted(all.len() - PROBLEMS_MAX, "more problem")
+                pluralize(all.len() - PROBLEMS_MAX, "more problem")
             ),
             ..v1::ConfigProblem::default()
         });

@@ -48,12 +48,12 @@ pub struct Gateway {
 
 impl Gateway {
     pub fn new(api: Api) -> Self {
-        let mailer = api.surroundings.smtp.clone().and_then(|smtp| {
+        let mailer = api.server_info.smtp.clone().and_then(|smtp| {
             AccountMailer::new(api.engine.clone(), smtp, Arc::clone(&api.public_url))
                 .inspect_err(|error| tracing::error!(%error, "cannot send account emails"))
                 .ok()
         });
-        let hasher = Hasher::new(api.surroundings.http_connections);
+        let hasher = Hasher::new(api.server_info.http_connections);
         Self {
             api: Arc::new(api),
             mailer,

@@ -86,7 +86,7 @@ impl CreatedAccess {
         let is_affected = |name: &str| projects.iter().any(|it| it.project() == name);
         let Creator { email, mut tokens } = creator;
         tokens.retain(|(it, origin)| {
-            *origin != Origin::Other && it.is_good(ctx.now()) && is_affected(&it.project)
+            *origin != Origin::Other && it.is_valid(ctx.now()) && is_affected(&it.project)
         });
         let own = ctx.token().map(|it| it.id);
         let revocable = tokens.iter().filter(|(it, origin)| {
@@ -209,7 +209,7 @@ async fn agent_tokens(
     creator: &Creator<'_>,
 ) -> Result<Vec<(AgentTokenRecord, Origin)>> {
     let mut valid = ctx.directory().agent_tokens();
-    valid.retain(|it| it.is_good(ctx.now()));
+    valid.retain(|it| it.is_valid(ctx.now()));
     let mut found = Vec::new();
     for token in valid {
         let entry = creation_entry(ctx, &token).await?;

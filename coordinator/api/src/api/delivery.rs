@@ -6,13 +6,13 @@ use futures_util::future::try_join_all;
 use vigilmon_common::incident::Subject;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
-use vigilmon_common::notify::row::{Purpose, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntrySubject, Purpose};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
-use vigilmon_engine::engine::Waiting;
+use vigilmon_engine::engine::PendingNotification;
 use vigilmon_proto::convert::{duration, timestamp};
 use vigilmon_proto::v1;
-use vigilmon_store::{DeliveryPlace, DeliveryRecord, DeliveryResult, RefusalRecord};
+use vigilmon_store::{DeliveryCursor, DeliveryRecord, DeliveryResult, RejectedRecipientRecord};
 
 use super::{Editor, Object, Result, Viewer, channel, error, page};
 
@@ -45,7 +45,7 @@ pub(crate) async fn list(
         None => pending(ctx, channel).await?,
         Some(_) => Vec::new(),
     };
-    let before = position.unwrap_or(DeliveryPlace::END);
+    let before = position.unwrap_or(DeliveryCursor::END);
     let found = ctx.deliveries(channel, before, size + 1).await?;
     let (deliveries, next_page_token) =
         page::fill_with_token(size, &found, attempt_to_wire, encode_page_token);
@@ -57,16 +57,17 @@ pub(crate) async fn list(
 }
 
 /// The notifications that a channel is still to receive.
-pub async fn pending(ctx: &Viewer, channel: &Channel) -> Result<Vec<Waiting>> {
+pub async fn pending(ctx: &Viewer, channel: &Channel) -> Result<Vec<PendingNotification>> {
     let outbox = ctx.pending_deliveries(channel).await?.into_iter();
     Ok(outbox.filter_map(|one| listed(ctx, one)).collect())
 }
 
 /// Adds the monitor's name to a reminder, which has no rendered message yet. Hides the reminder of
 /// a resolved incident, which stays in the outbox until it is due.
-fn listed(ctx: &Viewer, mut waiting: Waiting) -> Option<Waiting> {
-    let entry = &waiting.row;
-    if let (Purpose::Reminder(_), RowSubject::Incident(id)) = (entry.purpose, &entry.subject)
+fn listed(ctx: &Viewer, mut waiting: PendingNotification) -> Option<PendingNotification> {
+    let entry = &waiting.entry;
+    if let (Purpose::Reminder(_), OutboxEntrySubject::Incident(id)) =
+        (entry.purpose, &entry.subject)
         && entry.is_waiting()
     {
         let incident = ctx.incident(*id).ok().filter(|it| it.is_open())?;
@@ -197,7 +198,7 @@ pub async fn resend_within(
     let key = record.key.clone();
     reject_pending(ctx, channel, &key).await?;
     let id = ctx.resend_delivery(&channel.id.to_string(), record).await?;
-    let first = first_attempt(ctx, channel, timeout, |one| one.row == id).await?;
+    let first = first_attempt(ctx, channel, timeout, |one| one.entry_id == id).await?;
     Ok(v1::ResendDeliveryResponse {
         delivered: first.delivered,
         detail: first.detail,
@@ -246,7 +247,7 @@ async fn newest(
     is_match: impl Fn(&DeliveryRecord) -> bool,
 ) -> Result<Option<DeliveryRecord>> {
     let attempts = ctx
-        .deliveries(channel, DeliveryPlace::END, POLL_LIMIT)
+        .deliveries(channel, DeliveryCursor::END, POLL_LIMIT)
         .await?;
     Ok(attempts.into_iter().find(is_match))
 }
@@ -271,14 +272,18 @@ fn reject_stale_alert(ctx: &Viewer, kind: &ChannelKind, record: &DeliveryRecord)
 /// Fails if the notification is still being retried.
 async fn reject_pending(ctx: &Viewer, channel: &Channel, reference: &str) -> Result<()> {
     let waiting = ctx.pending_deliveries(channel).await?;
-    let is_match = |w: &&Waiting| w.row.key == reference || w.row.id.to_string() == reference;
+    let is_match =
+        |w: &&PendingNotification| w.entry.key == reference || w.entry.id.to_string() == reference;
     let Some(found) = waiting.iter().find(is_match) else {
         return Ok(());
     };
     let next = match found.in_flight {
         true => "an attempt is in progress".to_owned(),
-        false if found.row.is_held_by_dependency() => format!("it is {}", found.row.last_error),
-        false => format!("the next attempt is at {}", found.row.next_at.to_rfc3339()),
+        false if found.entry.is_held_by_dependency() => format!("it is {}", found.entry.last_error),
+        false => format!(
+            "the next attempt is at {}",
+            found.entry.next_at.to_rfc3339()
+        ),
     };
     Err(error::rejected(
         format!("delivery `{reference}` is still pending: {next}"),
@@ -289,14 +294,14 @@ async fn reject_pending(ctx: &Viewer, channel: &Channel, reference: &str) -> Res
 /// The newest delivery with this ID or idempotency key that has a final outcome.
 async fn settled(ctx: &Viewer, channel: &Channel, reference: &str) -> Result<DeliveryRecord> {
     let id = reference.parse::<u64>().ok();
-    let mut before = DeliveryPlace::END;
+    let mut before = DeliveryCursor::END;
     for _ in 0..RESEND_SEARCH_LIMIT / RESEND_SEARCH_BATCH {
         let attempts = ctx.deliveries(channel, before, RESEND_SEARCH_BATCH).await?;
         let Some(last) = attempts.last() else {
             break;
         };
-        before = last.place();
-        let is_it = |one: &DeliveryRecord| Some(one.row) == id || one.key == reference;
+        before = last.cursor();
+        let is_it = |one: &DeliveryRecord| Some(one.entry_id) == id || one.key == reference;
         let settled = |one: &DeliveryRecord| one.result != DeliveryResult::Failed;
         if let Some(found) = attempts.into_iter().find(|one| is_it(one) && settled(one)) {
             return Ok(found);
@@ -314,7 +319,7 @@ fn attempt_to_wire(record: &DeliveryRecord) -> v1::Delivery {
         DeliveryResult::Superseded => v1::DeliveryResult::Superseded,
     };
     v1::Delivery {
-        id: record.row.to_string(),
+        id: record.entry_id.to_string(),
         key: record.key.clone(),
         event: record.event.clone(),
         subject: record.subject.clone(),
@@ -323,7 +328,7 @@ fn attempt_to_wire(record: &DeliveryRecord) -> v1::Delivery {
         result: result.into(),
         detail: record.detail.clone(),
         time: Some(timestamp(record.at)),
-        took: Some(duration(record.took)),
+        took: Some(duration(record.duration)),
         next_attempt_time: None,
         can_resend: record.message.is_some(),
         receiver: record.receiver.clone().unwrap_or_default(),
@@ -331,8 +336,8 @@ fn attempt_to_wire(record: &DeliveryRecord) -> v1::Delivery {
     }
 }
 
-fn waiting_to_wire(waiting: &Waiting) -> v1::Delivery {
-    let entry = &waiting.row;
+fn waiting_to_wire(waiting: &PendingNotification) -> v1::Delivery {
+    let entry = &waiting.entry;
     let result = match waiting.in_flight {
         true => v1::DeliveryResult::Sending,
         false => v1::DeliveryResult::Waiting,
@@ -343,11 +348,11 @@ fn waiting_to_wire(waiting: &Waiting) -> v1::Delivery {
         event: entry.event.clone(),
         subject: waiting.subject.clone(),
         incident: match &entry.subject {
-            RowSubject::Incident(id) => id.to_string(),
-            RowSubject::Warning(_)
-            | RowSubject::Test(_)
-            | RowSubject::Report(_)
-            | RowSubject::Shift(_) => String::new(),
+            OutboxEntrySubject::Incident(id) => id.to_string(),
+            OutboxEntrySubject::Warning(_)
+            | OutboxEntrySubject::Test(_)
+            | OutboxEntrySubject::Report(_)
+            | OutboxEntrySubject::Shift(_) => String::new(),
         },
         attempt: entry.attempts,
         result: result.into(),
@@ -366,29 +371,29 @@ fn waiting_to_wire(waiting: &Waiting) -> v1::Delivery {
 fn rejections_to_wire(record: &DeliveryRecord) -> Vec<v1::DeliveryRefusal> {
     // Tests and abandoned deliveries are not retried.
     let is_last = record.is_test() || record.result == DeliveryResult::Dead;
-    let to_wire = |rejection: &RefusalRecord| v1::DeliveryRefusal {
+    let to_wire = |rejection: &RejectedRecipientRecord| v1::DeliveryRefusal {
         receiver: rejection.receiver.clone(),
         detail: rejection.detail.clone(),
         r#final: rejection.is_final || is_last,
     };
-    record.refusals.iter().map(to_wire).collect()
+    record.rejected_recipients.iter().map(to_wire).collect()
 }
 
 fn encode_page_token(record: &DeliveryRecord) -> String {
-    let position = record.place();
+    let position = record.cursor();
     format!(
         "d:{}:{}:{}",
         position.at.as_millis(),
-        position.row,
+        position.entry_id,
         position.attempt
     )
 }
 
-fn decode_page_token(token: &str) -> Option<DeliveryPlace> {
+fn decode_page_token(token: &str) -> Option<DeliveryCursor> {
     let mut parts = token.strip_prefix("d:")?.split(':');
-    let position = DeliveryPlace {
+    let position = DeliveryCursor {
         at: Time::from_millis(parts.next()?.parse().ok()?),
-        row: parts.next()?.parse().ok()?,
+        entry_id: parts.next()?.parse().ok()?,
         attempt: parts.next()?.parse().ok()?,
     };
     parts.next().is_none().then_some(position)
@@ -403,26 +408,26 @@ mod tests {
     #[test]
     fn a_rejection_is_temporary_only_if_a_retry_follows() {
         let is_final = |event: &str, result| {
-            let rejection = RefusalRecord {
+            let rejection = RejectedRecipientRecord {
                 receiver: "full@example.com".to_owned(),
                 detail: "452 4.2.2 Mailbox full".to_owned(),
                 is_final: false,
             };
             let record = DeliveryRecord {
-                row: 1,
+                entry_id: 1,
                 key: "msg_1".to_owned(),
                 channel: ChannelId::from_bytes([1; 16]),
                 incident: None,
                 event: event.to_owned(),
                 attempt: 1,
                 at: Time::EPOCH,
-                took: Duration::ZERO,
+                duration: Duration::ZERO,
                 result,
                 detail: String::new(),
                 subject: String::new(),
                 message: None,
                 receiver: None,
-                refusals: vec![rejection],
+                rejected_recipients: vec![rejection],
             };
             attempt_to_wire(&record).refusals[0].r#final
         };

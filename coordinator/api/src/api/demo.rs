@@ -17,7 +17,7 @@ pub(crate) async fn break_site(
 
 pub(crate) async fn fix_site(ctx: &Editor, request: v1::MendDemoRequest) -> Result<v1::DemoSite> {
     let site = site(ctx)?;
-    site.mend_for(region(ctx, &request.region)?.as_ref());
+    site.repair_for(region(ctx, &request.region)?.as_ref());
     Ok(to_wire(site))
 }
 

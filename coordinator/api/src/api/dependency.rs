@@ -192,7 +192,7 @@ fn held_channels(ctx: &Viewer, incident: &Incident, id: MonitorId, hold: &Hold) 
         // These were notified before the ancestor failed.
         held.retain(|id| {
             !incident
-                .told
+                .notified
                 .iter()
                 .any(|it| it.opened && it.channel == *id)
         });

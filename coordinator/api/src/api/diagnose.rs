@@ -1,8 +1,8 @@
 //! The checks of `vigilmon doctor`: one finding per problem, with its fix.
 
 use tokio::task::spawn_blocking;
-use vigilmon_common::notify::unheard::{Watched, by_severity};
-use vigilmon_common::plural::counted;
+use vigilmon_common::notify::unrouted::{Watched, by_severity};
+use vigilmon_common::plural::pluralize;
 use vigilmon_engine::engine::Directory;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1::{self, Finding, FindingLevel};
@@ -116,7 +116,7 @@ fn watched(directory: &Directory) -> impl Iterator<Item = Watched<'_>> {
 async fn check_configuration(ctx: &Operator) -> Result<Vec<Finding>> {
     let now = ctx.now();
     // `check_host` reports a store failure.
-    let outbox = ctx.stores().state.rows().await.unwrap_or_default();
+    let outbox = ctx.stores().state.outbox().await.unwrap_or_default();
     let (configuration, routing) = (ctx.configuration(), ctx.effective_routing());
     let others = ctx.other_projects();
     let blocked = ctx.server_settings().map(ServerSettings::blocked_channels);
@@ -161,27 +161,27 @@ async fn check_configuration(ctx: &Operator) -> Result<Vec<Finding>> {
 }
 
 async fn check_host(ctx: &Operator) -> Result<Vec<Finding>> {
-    let (stores, surroundings) = (ctx.stores(), ctx.surroundings());
-    let mut findings = Vec::from_iter(host::mail(surroundings).await);
+    let (stores, server_info) = (ctx.stores(), ctx.server_info());
+    let mut findings = Vec::from_iter(host::mail(server_info).await);
     findings.extend(mailings::stalled(ctx));
-    findings.extend(host::coordinators(surroundings).await?);
+    findings.extend(host::coordinators(server_info).await?);
     findings.extend(host::unclean_start(ctx.unclean_start(), ctx.now()));
     findings.extend(ctx.alive_url_fault().map(host::alive_url));
     let (Ok(state), Ok(history)) = (stores.state.size().await, stores.history.size().await) else {
         let closed = ApiError::Unavailable("the stores are closed".to_owned());
         return Err(stores.failure().map_or(closed, ApiError::from));
     };
-    let disk = surroundings.data.as_deref();
+    let disk = server_info.data.as_deref();
     let disk = disk.and_then(|directory| DiskSpace::measure(directory).ok());
-    let size = match surroundings.data.clone() {
+    let size = match server_info.data.clone() {
         Some(directory) => spawn_blocking(move || disk_space::usage(&directory))
             .await
             .ok(),
         None => None,
     };
     let size = size.unwrap_or(state + history);
-    findings.push(host::store(size, disk, surroundings.min_free_space));
-    if surroundings.data.is_some() {
+    findings.push(host::store(size, disk, server_info.min_free_space));
+    if server_info.data.is_some() {
         findings.push(host::backups(ctx.backup_status().await, ctx.now()));
     }
     Ok(findings)
@@ -232,7 +232,7 @@ fn limited(check: &str, mut found: Vec<Finding>) -> Vec<Finding> {
         } else {
             FindingLevel::Warn
         };
-        let text = format!("{} not shown", counted(omitted.len(), "more finding"));
+        let text = format!("{} not shown", pluralize(omitted.len(), "more finding"));
         found.push(finding(check, level, text, ""));
     }
     found

@@ -71,7 +71,7 @@ impl From<CommandError> for ApiError {
             CommandError::NotFound { object, reference } => not_found(object, &reference),
             CommandError::Exists { object, name } => Self::Exists { object, name },
             CommandError::Conflict { object, reference } => Self::Conflict { object, reference },
-            CommandError::Refused { message, hint } => Self::Rejected { message, hint },
+            CommandError::Rejected { message, hint } => Self::Rejected { message, hint },
             CommandError::Unavailable(_) => Self::Unavailable(message),
         }
     }

@@ -1,13 +1,13 @@
 //! The API methods for agents, regions, agent tokens and coordinators.
 
-use vigilmon_common::cluster::Listed;
+use vigilmon_common::cluster::CoordinatorRecord;
 use vigilmon_common::fleet::built_in::{self, BuiltInQuorum};
 use vigilmon_common::fleet::coverage;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::{self, Region};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::DEFAULT_PROJECT;
-use vigilmon_common::session::assignment::{Reject, RejectWhy};
+use vigilmon_common::session::assignment::{MonitorRejectionReason, Reject};
 use vigilmon_engine::engine::{AgentState, AgentView, Directory, RegionSettings};
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
@@ -339,7 +339,7 @@ fn region_to_wire(directory: &Directory, record: &RegionRecord) -> v1::Region {
     }
 }
 
-fn coordinator_to_wire(one: Listed) -> v1::Coordinator {
+fn coordinator_to_wire(one: CoordinatorRecord) -> v1::Coordinator {
     let role = if one.leads {
         v1::CoordinatorRole::Leader
     } else {
@@ -388,11 +388,11 @@ fn agent_to_wire(directory: &Directory, agent: &AgentView, admin: Option<&Admin>
 }
 
 fn rejected_to_wire(directory: &Directory, reject: &Reject) -> v1::RejectedMonitor {
-    let reason = match reject.why {
-        RejectWhy::Unsupported => v1::RejectionReason::Unsupported,
-        RejectWhy::AddressDenied => v1::RejectionReason::AddressDenied,
-        RejectWhy::Limit => v1::RejectionReason::Limit,
-        RejectWhy::Invalid => v1::RejectionReason::Invalid,
+    let reason = match reject.reason {
+        MonitorRejectionReason::Unsupported => v1::RejectionReason::Unsupported,
+        MonitorRejectionReason::AddressDenied => v1::RejectionReason::AddressDenied,
+        MonitorRejectionReason::Limit => v1::RejectionReason::Limit,
+        MonitorRejectionReason::Invalid => v1::RejectionReason::Invalid,
     };
     let monitor = directory.monitor_by_id(reject.monitor);
     v1::RejectedMonitor {

@@ -10,9 +10,9 @@ use vigilmon_common::heartbeat::{
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::objective::Relabeling;
 use vigilmon_common::problem::Problems;
-use vigilmon_engine::engine::UptimeLately;
+use vigilmon_engine::engine::RecentUptimes;
 use vigilmon_proto::convert::heartbeat::{draft_noting, edited_noting, heartbeat_to_wire};
-use vigilmon_proto::convert::uptime::lately_to_wire;
+use vigilmon_proto::convert::uptime::recent_uptimes_to_wire;
 use vigilmon_proto::convert::{span, updates_spec_field};
 use vigilmon_proto::json::Selection;
 use vigilmon_proto::v1;
@@ -57,7 +57,7 @@ pub(crate) async fn list_page(
     let ids: Vec<MonitorId> = found.iter().map(|heartbeat| heartbeat.id).collect();
     let views = ctx.heartbeat_views(Some(ids.clone())).await?;
     let uptimes = match fields.includes("uptime") {
-        true => ctx.uptime_lately(&ids),
+        true => ctx.recent_uptimes(&ids),
         false => HashMap::new(),
     };
     let wire = found
@@ -244,7 +244,7 @@ async fn with_state(ctx: &Viewer, heartbeat: &Heartbeat) -> v1::Heartbeat {
     // A heartbeat that was just deleted has no state, but is still returned.
     let views = ctx.heartbeat_views(Some(vec![heartbeat.id])).await;
     let view = views.unwrap_or_default().remove(&heartbeat.id);
-    let uptimes = ctx.uptime_lately(&[heartbeat.id]);
+    let uptimes = ctx.recent_uptimes(&[heartbeat.id]);
     v1::Heartbeat {
         dependents: dependency::dependents(ctx, heartbeat.id),
         ..to_wire(ctx, heartbeat, view.as_ref(), uptimes.get(&heartbeat.id))
@@ -255,10 +255,10 @@ fn to_wire(
     ctx: &Viewer,
     heartbeat: &Heartbeat,
     view: Option<&View>,
-    uptime: Option<&UptimeLately>,
+    uptime: Option<&RecentUptimes>,
 ) -> v1::Heartbeat {
     let mut wire = heartbeat_to_wire(heartbeat, ctx.project(), view, &|id| ctx.channel_name(id));
-    wire.uptime = uptime.map(lately_to_wire).unwrap_or_default();
+    wire.uptime = uptime.map(recent_uptimes_to_wire).unwrap_or_default();
     wire.spec.get_or_insert_default().depends_on =
         ctx.directory().names_of(&heartbeat.spec.depends_on);
     wire

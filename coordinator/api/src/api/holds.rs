@@ -11,9 +11,9 @@ use vigilmon_common::notify::dependencies::coverage;
 use vigilmon_common::notify::dependencies::{Kind, Outage};
 use vigilmon_common::notify::explain::{Explanation, SelectedChannel};
 use vigilmon_common::notify::hold::{self, Checks};
-use vigilmon_common::notify::matching::Case;
+use vigilmon_common::notify::matching::MatchInput;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::unheard::Watched;
+use vigilmon_common::notify::unrouted::Watched;
 use vigilmon_common::time::Time;
 
 use super::Viewer;
@@ -68,7 +68,7 @@ impl Holds {
         if self.is_paused {
             return Some(format!("not sent while {} is paused", self.name));
         }
-        let case = Case::outage(&self.name, &self.labels, explanation.severity);
+        let case = MatchInput::outage(&self.name, &self.labels, explanation.severity);
         let kind = notified.after.map_or(Kind::Opening, |_| Kind::FollowUp);
         let checks = match &self.open {
             Some(incident) if hold::is_passing(incident, kind) => Checks::Passing,
@@ -101,7 +101,7 @@ fn expected_hold(
         Err(_) => ctx.heartbeat(&reference).ok()?.spec.notify.clone(),
     };
     let outage = Outage::of(incident, &notify, &routing)?;
-    let case = Case::outage(dependent.name, dependent.labels, dependent.severity);
+    let case = MatchInput::outage(dependent.name, dependent.labels, dependent.severity);
     let outage = coverage::expected(outage, incident, case, (now, now), &routing, now)?;
     Some(Hold {
         ancestor,

@@ -10,7 +10,7 @@ use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus, Subjec
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_common::time::Time;
-use vigilmon_engine::engine::IncidentPlace;
+use vigilmon_engine::engine::IncidentCursor;
 use vigilmon_proto::convert::incident::{Detail, incident_to_wire};
 use vigilmon_proto::convert::{time, timestamp};
 use vigilmon_proto::v1;
@@ -31,7 +31,7 @@ pub(crate) async fn list(
 ) -> Result<v1::ListIncidentsResponse> {
     let size = page::size(request.page_size)?;
     let mut skip = page::skip(request.skip)?;
-    let mut position = page::token(&request.page_token, IncidentPlace::read)?;
+    let mut position = page::token(&request.page_token, IncidentCursor::read)?;
     let filter = filter(ctx, &request).await?;
     // Skip in steps, so that a large `skip` does not load the whole history at once.
     while skip > 0 {
@@ -39,7 +39,7 @@ pub(crate) async fn list(
         let skipped = ctx.find_incidents(&filter, position, step).await?;
         position = skipped
             .last()
-            .map(|last| IncidentPlace::of(last))
+            .map(|last| IncidentCursor::of(last))
             .or(position);
         skip = if skipped.len() == step {
             skip - step
@@ -52,7 +52,7 @@ pub(crate) async fn list(
         size,
         &found,
         |one| to_wire(ctx, one, Detail::WithoutTransitions),
-        |one| IncidentPlace::of(one).write(),
+        |one| IncidentCursor::of(one).write(),
     );
     Ok(v1::ListIncidentsResponse {
         incidents,

@@ -10,7 +10,7 @@ use vigilmon_common::incident::context::{
     monitor_of,
 };
 use vigilmon_common::time::Time;
-use vigilmon_engine::engine::IncidentPlace;
+use vigilmon_engine::engine::IncidentCursor;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
@@ -24,7 +24,7 @@ pub async fn of(ctx: &Viewer, incident: &Incident) -> Context {
     let Some(monitor) = monitor_of(incident) else {
         return Context::default();
     };
-    let place = Some(IncidentPlace::of(incident));
+    let place = Some(IncidentCursor::of(incident));
     let earlier = ctx.incidents_behind(Some(monitor), place, false, EARLIER_MAX);
     let earlier = earlier.await.unwrap_or_default();
     Context {

@@ -13,13 +13,13 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::{Monitor, MonitorDraft, MonitorSpec, MovedSecrets};
 use vigilmon_common::objective::Relabeling;
 use vigilmon_common::problem::Problems;
-use vigilmon_engine::engine::{CheckRow, CheckTarget, UptimeLately};
+use vigilmon_engine::engine::{CheckRow, CheckTarget, RecentUptimes};
 use vigilmon_proto::convert::monitor::{
     draft_over, edited_masked, edited_noting, monitor_to_wire, state_to_wire,
 };
 use vigilmon_proto::convert::outcome::outcome_to_wire;
 use vigilmon_proto::convert::spec::moved_secrets;
-use vigilmon_proto::convert::uptime::lately_to_wire;
+use vigilmon_proto::convert::uptime::recent_uptimes_to_wire;
 use vigilmon_proto::convert::{duration, timestamp, updates_spec_field};
 use vigilmon_proto::v1::check_monitor_request::Target;
 use vigilmon_proto::v1::{self};
@@ -218,8 +218,8 @@ fn add_remarks(ctx: &Viewer, id: MonitorId, state: &mut v1::MonitorState) {
 }
 
 /// Adds the fields that come from neither the monitor nor its view.
-fn complete(ctx: &Viewer, id: MonitorId, uptime: Option<&UptimeLately>, wire: &mut v1::Monitor) {
-    wire.uptime = uptime.map(lately_to_wire).unwrap_or_default();
+fn complete(ctx: &Viewer, id: MonitorId, uptime: Option<&RecentUptimes>, wire: &mut v1::Monitor) {
+    wire.uptime = uptime.map(recent_uptimes_to_wire).unwrap_or_default();
     if let Some(state) = &mut wire.state {
         add_remarks(ctx, id, state);
     }
@@ -302,7 +302,7 @@ fn to_wire(
     ctx: &Viewer,
     monitor: &Monitor,
     view: Option<&View>,
-    uptime: Option<&UptimeLately>,
+    uptime: Option<&RecentUptimes>,
 ) -> v1::Monitor {
     let mut wire = monitor_to_wire(monitor, ctx.project(), view, &|id| ctx.channel_name(id));
     complete(ctx, monitor.id, uptime, &mut wire);
@@ -355,7 +355,7 @@ async fn after_change(ctx: &Viewer, stored: Option<&Monitor>, monitor: &Monitor)
 async fn with_state(ctx: &Viewer, monitor: &Monitor) -> v1::Monitor {
     // A monitor that was just deleted has no state, but is still returned.
     let view = ctx.view(monitor.id).await.ok();
-    let uptimes = ctx.uptime_lately(&[monitor.id]);
+    let uptimes = ctx.recent_uptimes(&[monitor.id]);
     v1::Monitor {
         dependents: dependency::dependents(ctx, monitor.id),
         ..to_wire(ctx, monitor, view.as_ref(), uptimes.get(&monitor.id))
@@ -387,7 +387,7 @@ fn row_to_wire(row: &CheckRow) -> v1::CheckRow {
                 outcome: outcome.into(),
                 reason,
                 start_time: Some(timestamp(result.started)),
-                took: Some(duration(result.took)),
+                took: Some(duration(result.duration)),
                 phases: Some((&result.phases).into()),
                 observation: result.observation.as_deref().map(Into::into),
             }

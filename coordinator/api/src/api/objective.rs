@@ -2,7 +2,7 @@
 
 use vigilmon_common::id::{ObjectiveId, ProjectId};
 use vigilmon_common::objective::{
-    Figures, Objective, ObjectiveDraft, Relabeling, check_count, departure_notes,
+    Objective, ObjectiveDraft, ObjectiveStats, Relabeling, check_count, departure_notes,
 };
 use vigilmon_common::text::excerpt;
 use vigilmon_common::uptime::report::Month;
@@ -130,7 +130,7 @@ fn with_warnings(ctx: &Viewer, objective: &Objective) -> v1::Objective {
     }
 }
 
-fn with_state(ctx: &Viewer, (objective, figures): &(Objective, Figures)) -> v1::Objective {
+fn with_state(ctx: &Viewer, (objective, figures): &(Objective, ObjectiveStats)) -> v1::Objective {
     v1::Objective {
         state: Some(figures_to_wire(figures)),
         ..objective_to_wire(objective, ctx.project())

@@ -21,7 +21,7 @@ pub(crate) async fn list(
     let pings = ctx.pings(heartbeat.id, PINGS_KEPT).await?;
     let views = ctx.heartbeat_views(Some(vec![heartbeat.id])).await?;
     let view = views.get(&heartbeat.id);
-    let marks = marks(&pings, view.map_or(&[], |view| &view.given_up));
+    let marks = marks(&pings, view.map_or(&[], |view| &view.abandoned_starts));
     let wire = pings.iter().zip(&marks).take(size);
     Ok(v1::ListPingsResponse {
         pings: wire.map(|(ping, mark)| ping_to_wire(ping, mark)).collect(),
@@ -54,7 +54,7 @@ pub(crate) async fn url(ctx: &Editor, request: v1::GetPingUrlRequest) -> Result<
         error::rejected(format!("the ping URL cannot be shown: {cause}"), hint)
     })?;
     let now = ctx.now();
-    let mut valid = heartbeat.tokens.iter().filter(|token| token.is_good(now));
+    let mut valid = heartbeat.tokens.iter().filter(|token| token.is_valid(now));
     Ok(v1::PingUrl {
         url,
         former_until_time: valid.find_map(|token| token.until).map(timestamp),

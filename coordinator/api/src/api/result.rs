@@ -73,7 +73,9 @@ pub(crate) async fn response_times(
     for same in points.chunk_by(|((a, _), _), ((b, _), _)| a == b) {
         let mut total = Summary::default();
         same.iter().for_each(|(_, summary)| total.merge(summary));
-        let points = same.iter().filter(|(_, summary)| summary.took.count() > 0);
+        let points = same
+            .iter()
+            .filter(|(_, summary)| summary.duration.count() > 0);
         regions.push(v1::RegionResponseTimes {
             region: same[0].0.0.to_string(),
             whole: Some(summary_to_wire(span.from, &total)),
@@ -91,7 +93,7 @@ pub(crate) async fn response_times(
 fn summary_to_wire(at: Time, summary: &Summary) -> v1::ResponseTimes {
     v1::ResponseTimes {
         time: Some(timestamp(at)),
-        count: summary.took.count(),
+        count: summary.duration.count(),
         median: summary.median().map(duration),
         p95: summary.p95().map(duration),
         phases: Some((&summary.phases()).into()),

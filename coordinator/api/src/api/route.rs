@@ -8,7 +8,7 @@ use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::explain::{self, Explanation};
 use vigilmon_common::notify::gaps::{Gaps, filtered_webhooks_warning};
 use vigilmon_common::notify::hold::Reason;
-use vigilmon_common::notify::matching::{Case, silence_matches, silenced};
+use vigilmon_common::notify::matching::{MatchInput, silence_matches, silenced};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::Problems;
@@ -122,7 +122,7 @@ pub async fn explain(ctx: &Viewer, request: v1::ExplainRequest) -> Result<v1::Ex
     let holds = Holds::of(ctx, &request.monitor);
     let with_holds = |one: &Explanation| {
         let mut wire = explanation_to_wire(one, &routing);
-        for (wire, notified) in wire.heard.iter_mut().zip(&one.heard) {
+        for (wire, notified) in wire.heard.iter_mut().zip(&one.selected) {
             wire.held = holds
                 .as_ref()
                 .and_then(|it| it.reason(one, notified))
@@ -147,9 +147,12 @@ fn explain_alert(
     routing: &Routing,
 ) -> v1::ExplainResponse {
     let (alert, explanation) = explain::explain_alert(labels, routing);
-    let (case, now) = (Case::alert(&alert.facts.labels, alert.severity), ctx.now());
+    let (case, now) = (
+        MatchInput::alert(&alert.details.labels, alert.severity),
+        ctx.now(),
+    );
     let mut wire = explanation_to_wire(&explanation, routing);
-    for (wire, notified) in wire.heard.iter_mut().zip(&explanation.heard) {
+    for (wire, notified) in wire.heard.iter_mut().zip(&explanation.selected) {
         let active = silenced(&case, Some(notified.channel), routing, now);
         wire.held = active
             .map(|it| Reason::Silence(it).to_string())
@@ -158,7 +161,7 @@ fn explain_alert(
     let silences = routing.silences.iter();
     let silences = silences.filter(|it| !it.is_over(now) && silence_matches(it, &case));
     v1::ExplainResponse {
-        monitor: alert.facts.name.clone(),
+        monitor: alert.details.name.clone(),
         explanations: vec![wire],
         alert_silences: silences.map(|it| silence::to_wire(ctx, it)).collect(),
         ..v1::ExplainResponse::default()

@@ -5,7 +5,7 @@ use vigilmon_common::name::is_same;
 use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::notify::rotation_gaps;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::unheard::Watched;
+use vigilmon_common::notify::unrouted::Watched;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::silence::{draft_from_wire, edit_from_wire, silence_to_wire};

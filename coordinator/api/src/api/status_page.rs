@@ -6,7 +6,9 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::notice::{
     self, Impact, Notice, PageDetails, PostDraft, posts_max,
 };
-use vigilmon_common::status_page::{self, Known, Post, PostStatus, StatusPage, StatusPageDraft};
+use vigilmon_common::status_page::{
+    self, Post, PostStatus, StatusPage, StatusPageDraft, ValidationContext,
+};
 use vigilmon_common::uptime::Span;
 use vigilmon_proto::convert::status_page::{
     post_status, post_to_wire, status_page_to_wire, updated,
@@ -314,7 +316,7 @@ async fn draft(
     let submitted = SubmittedPage::hash(ctx, wire, stored).await?;
     let draft = submitted.into_draft(ctx, stored, &mut problems);
     let directory = ctx.directory();
-    let known = Known {
+    let known = ValidationContext {
         watched: &|reference| directory.find_watched(reference),
         public_url: ctx.public_url(),
     };

@@ -1,7 +1,7 @@
 //! Provides the monitors, heartbeats and recent alerts that routes and silences can match.
 
 use vigilmon_common::notify::subjects::Subjects;
-use vigilmon_common::notify::unheard::Watched;
+use vigilmon_common::notify::unrouted::Watched;
 
 use super::Viewer;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::unheard;
+use vigilmon_common::notify::unrouted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{CountedOutages, Span, Uptime};
@@ -74,7 +74,7 @@ pub struct Report {
 pub async fn report(
     ctx: &Viewer,
     span: Span,
-    matches: impl Fn(&unheard::Watched<'_>) -> bool,
+    matches: impl Fn(&unrouted::Watched<'_>) -> bool,
     lists_outages: bool,
 ) -> Result<Report> {
     if span.from > ctx.now() {
@@ -87,7 +87,7 @@ pub async fn report(
     let (mut watched, mut heartbeats) = (Vec::new(), HashSet::new());
     {
         let directory = ctx.directory();
-        let mut add = |one: unheard::Watched<'_>, created_at| {
+        let mut add = |one: unrouted::Watched<'_>, created_at| {
             if matches(&one) {
                 watched.push(Watched {
                     id: one.id,

@@ -1,18 +1,18 @@
 //! Warnings in the response to a change.
 
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::unheard::{Watched, silenced};
+use vigilmon_common::notify::unrouted::{Watched, silenced};
 use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::Configuration;
-use vigilmon_proto::convert::route::unheard_to_wire;
+use vigilmon_proto::convert::route::unrouted_to_wire;
 use vigilmon_proto::v1;
 
 use super::Viewer;
 
 /// The monitors and heartbeats that were routed to a channel in `before`, and no longer are.
 pub(super) fn unrouted_since(ctx: &Viewer, before: &Configuration) -> Option<v1::Unheard> {
-    unheard_to_wire(&before.silenced_by(&ctx.configuration()))
+    unrouted_to_wire(&before.silenced_by(&ctx.configuration()))
 }
 
 /// Like [`unrouted_since`], for a response that has only text warnings.
@@ -50,7 +50,7 @@ pub(super) fn unrouted<'a>(
     after: Watched<'a>,
 ) -> Option<v1::Unheard> {
     let routing = ctx.routing();
-    unheard_to_wire(&silenced((before, &*routing), ([after], &*routing)))
+    unrouted_to_wire(&silenced((before, &*routing), ([after], &*routing)))
 }
 
 /// Adds a warning to the `advice` field of a response.

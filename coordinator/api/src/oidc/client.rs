@@ -17,7 +17,7 @@ use vigilmon_common::oidc::claims::{Expected, Profile};
 use vigilmon_common::oidc::discovery::{ClientAuth, Discovery};
 use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::time::Time;
-use vigilmon_engine::smtp::Authorities;
+use vigilmon_engine::smtp::CaCertificates;
 
 use super::{Oidc, OidcError, Pending, id_token};
 use crate::outbound;
@@ -53,7 +53,7 @@ impl Client {
         settings: Oidc,
         public_url: &str,
         proxy: ProxySettings,
-        authorities: &Authorities,
+        authorities: &CaCertificates,
     ) -> anyhow::Result<Self> {
         // Plain HTTP is only used on loopback, and must not reach the proxy.
         let proxy = reqwest::Proxy::custom(move |url| {

@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{HeaderName, StatusCode};
 use serde::Serialize;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
 use vigilmon_common::text::truncate_after;
@@ -90,7 +90,7 @@ impl Failure {
             errors.entry(key).or_default().push(text);
         }
         if problems.len() > 1 {
-            let more = counted(problems.len() - 1, "more error");
+            let more = pluralize(problems.len() - 1, "more error");
             let cut = if problems.len() < PROBLEMS_MAX {
                 ""
             } else {

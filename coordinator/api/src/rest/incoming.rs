@@ -10,7 +10,7 @@ use axum::{Json, Router};
 use http::header::ALLOW;
 use http::{Method, StatusCode};
 use vigilmon_common::incoming::{EXAMPLE, Loss};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 
 use super::body::BodyReader;
 use super::error::Failure;
@@ -99,7 +99,7 @@ impl Endpoint {
             Ok(Ok(rejected)) => {
                 let message = format!(
                     "{} exceeded the project's limit on open alerts of one severity; the others were applied",
-                    counted(rejected, "alert")
+                    pluralize(rejected, "alert")
                 );
                 Err(Failure::new(StatusCode::FORBIDDEN, message))
             }

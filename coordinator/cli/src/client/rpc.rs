@@ -13,7 +13,7 @@ use vigilmon_proto::codec::BytesCodec;
 use vigilmon_proto::limits::RESPONSE_MAX;
 use vigilmon_proto::v1;
 
-use super::Authorised;
+use super::Authorized;
 
 type Reply<T> = Result<Response<T>, Status>;
 type Messages<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -23,7 +23,7 @@ macro_rules! services {
     (@streaming $message:ty) => { Messages<$message> };
     ($($service:ident { $($call:ident $name:ident($input:ty) -> $output:ty = $path:literal;)* })*) => {$(
         #[derive(Clone)]
-        pub(crate) struct $service(pub(super) Authorised);
+        pub(crate) struct $service(pub(super) Authorized);
 
         #[allow(dead_code, reason = "the CLI does not call every RPC")]
         impl $service {$(
@@ -59,7 +59,7 @@ impl MonitorService {
 }
 
 async fn unary<T: Message + Default>(
-    channel: Authorised,
+    channel: Authorized,
     path: &'static str,
     request: Vec<u8>,
 ) -> Reply<T> {
@@ -68,7 +68,7 @@ async fn unary<T: Message + Default>(
 
 /// Discards the response metadata, which only streams use.
 async fn unary_encoded(
-    channel: Authorised,
+    channel: Authorized,
     path: &'static str,
     request: Vec<u8>,
 ) -> Result<Bytes, Status> {
@@ -84,7 +84,7 @@ async fn unary_encoded(
 }
 
 async fn streaming<T: Message + Default + 'static>(
-    channel: Authorised,
+    channel: Authorized,
     path: &'static str,
     request: Vec<u8>,
 ) -> Reply<Messages<T>> {
@@ -99,7 +99,7 @@ async fn streaming<T: Message + Default + 'static>(
     Ok(response.map(|stream| Box::pin(stream.map(|message| decode(message?))) as Messages<T>))
 }
 
-async fn ready(channel: Authorised) -> Result<Grpc<Authorised>, Status> {
+async fn ready(channel: Authorized) -> Result<Grpc<Authorized>, Status> {
     let mut grpc = Grpc::new(channel).max_decoding_message_size(RESPONSE_MAX);
     grpc.ready()
         .await

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::shell;
 use vigilmon_proto::v1;
 
@@ -162,7 +162,7 @@ async fn token(command: &TokenCommand, client: &Client, format: Format) -> Resul
             if !token.disconnected_agents.is_empty() {
                 output::note(&format!(
                     "note: disconnected {} that used this token: {}",
-                    counted(token.disconnected_agents.len(), "agent"),
+                    pluralize(token.disconnected_agents.len(), "agent"),
                     token.disconnected_agents.join(", ")
                 ));
             }
@@ -266,7 +266,10 @@ fn agent_lines(agent: &v1::Agent) -> Vec<String> {
     }
     let more = rejected_total(agent) - agent.rejected.len();
     if more > 0 {
-        lines.push(format!("  cannot check {}", counted(more, "more monitor")));
+        lines.push(format!(
+            "  cannot check {}",
+            pluralize(more, "more monitor")
+        ));
     }
     for fault in &agent.faults {
         let text = format::reason_text(Some(fault));

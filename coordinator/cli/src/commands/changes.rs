@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use clap::Args;
 use serde_json::{Value, json};
 use vigilmon_common::change_id::ChangeId;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::text::excerpt;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
@@ -116,7 +116,7 @@ fn lines(change: &v1::RecordedChange) -> Vec<String> {
     );
     let unlisted = (change.step_count as usize).saturating_sub(change.steps.len());
     if unlisted > 0 {
-        lines.push(format!("  and {}", counted(unlisted, "more object")));
+        lines.push(format!("  and {}", pluralize(unlisted, "more object")));
     }
     lines
 }

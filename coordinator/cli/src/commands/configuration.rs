@@ -8,7 +8,7 @@ use prost::Message;
 use serde_json::{Value, json};
 use tokio_stream::StreamExt;
 use vigilmon_common::notify::service::Service;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::text::abbreviated_to;
 use vigilmon_proto::limits::CONFIGURATION_MAX;
 use vigilmon_proto::v1;
@@ -245,7 +245,7 @@ fn contents(config: &v1::Configuration) -> String {
         (config.maintenance.len(), "maintenance window"),
         (config.objectives.len(), "objective"),
     ];
-    let counts = counts.map(|(count, noun)| counted(count, noun));
+    let counts = counts.map(|(count, noun)| pluralize(count, noun));
     counts.join(", ")
 }
 

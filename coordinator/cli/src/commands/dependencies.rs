@@ -1,7 +1,7 @@
 //! Dependencies in the output of the `monitor`, `heartbeat`, `incident` and `route` commands.
 
 use serde_json::{Value, json};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_proto::v1;
 
 use crate::{format, output};
@@ -53,7 +53,7 @@ pub(super) fn routing_lines(response: &v1::ExplainResponse) -> Vec<String> {
 /// Warns that a command has ended an outage that held notifications. `dependents` is from before the command.
 pub(super) fn warn_of_release(dependents: Option<&v1::Dependents>) {
     if let Some(dependents) = dependents.filter(|it| it.held_count > 0) {
-        let held = counted(dependents.held_count as usize, "failing dependent");
+        let held = pluralize(dependents.held_count as usize, "failing dependent");
         output::note(&format!(
             "warning: this releases the held notifications of {held}"
         ));

@@ -34,7 +34,7 @@ pub(crate) struct CompletionArgs {
 pub(crate) struct ManArgs {
     /// Output directory, created if it does not exist
     #[arg(value_name = "DIRECTORY")]
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 pub(crate) fn completion(args: &CompletionArgs) -> Result<u8, Failure> {
@@ -46,14 +46,14 @@ pub(crate) fn completion(args: &CompletionArgs) -> Result<u8, Failure> {
 
 /// Writes a manual page for each command, and for the daemons.
 pub(crate) fn man(args: &ManArgs, format: Format) -> Result<u8, Failure> {
-    let shown = args.folder.display();
-    let written = fs::create_dir_all(&args.folder).and_then(|()| write(&args.folder));
+    let shown = args.directory.display();
+    let written = fs::create_dir_all(&args.directory).and_then(|()| write(&args.directory));
     written.map_err(|error| {
         let message = format!("cannot write to {shown}: {error}");
         let hint = "specify a writable directory";
         Failure::new(exit::FAILED, message, hint)
     })?;
-    let value = serde_json::json!({ "folder": args.folder });
+    let value = serde_json::json!({ "folder": args.directory });
     Ok(super::done(
         format,
         &format!("wrote man pages to {shown}"),

@@ -4,7 +4,7 @@ use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value, json};
 use vigilmon_common::monitor::{CHECK_TYPES, has_login_in_fragment};
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::redact;
 use vigilmon_common::time::Time;
 use vigilmon_proto::keys::MONITOR;
@@ -587,7 +587,7 @@ async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<
         Format::Table => check::print_results(all),
     }
     if part.has_more() {
-        let (results, cursor) = (counted(all.len(), "result"), &part.next);
+        let (results, cursor) = (pluralize(all.len(), "result"), &part.next);
         output::note(&format!(
             "showing {results}; for more, use --limit N or --cursor {cursor}"
         ));

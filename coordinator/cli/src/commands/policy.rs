@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
@@ -79,7 +79,7 @@ fn print(report: &v1::SimulatePolicyResponse, has_scopes: bool) {
         "{} to {}, {}",
         format::time_text(report.since.as_ref()),
         format::zoned_text(report.until.as_ref()),
-        counted(report.results, "check result"),
+        pluralize(report.results, "check result"),
     ));
     output::lines(&heading);
     for (label, outcome) in [
@@ -116,8 +116,8 @@ fn print_outcome(label: &str, outcome: &v1::PolicyOutcome, has_scopes: bool) {
     }
     let mut totals = format!(
         "{}, {}",
-        counted(outcome.incident_count, "incident"),
-        counted(outcome.notifications, "notification"),
+        pluralize(outcome.incident_count, "incident"),
+        pluralize(outcome.notifications, "notification"),
     );
     if shown.len() < outcome.incidents.len() {
         totals += &format!(" (latest {} shown; `-o json` lists more)", shown.len());

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use vigilmon_common::scalar::truth;
+use vigilmon_common::scalar::parse_bool;
 use vigilmon_proto::v1;
 
 use super::done;
@@ -46,10 +46,10 @@ pub(crate) struct SetArgs {
     #[arg(long, value_name = "ADDRESS")]
     smtp_from: Option<String>,
     /// Let the built-in agents and the channels reach private and loopback addresses
-    #[arg(long, value_name = "BOOL", value_parser = truth, num_args = 0..=1, default_missing_value = "true")]
+    #[arg(long, value_name = "BOOL", value_parser = parse_bool, num_args = 0..=1, default_missing_value = "true")]
     private_networks: Option<bool>,
     /// Let visitors create an account and a project; requires an SMTP server
-    #[arg(long, value_name = "BOOL", value_parser = truth, num_args = 0..=1, default_missing_value = "true")]
+    #[arg(long, value_name = "BOOL", value_parser = parse_bool, num_args = 0..=1, default_missing_value = "true")]
     sign_up: Option<bool>,
 }
 

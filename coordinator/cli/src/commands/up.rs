@@ -18,7 +18,7 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::schedule::Limits;
-use vigilmon_coordinator::app::{App, Coordinator, Local};
+use vigilmon_coordinator::app::{App, Coordinator, UpOptions};
 use vigilmon_coordinator::health;
 use vigilmon_coordinator::options::{DaemonFlags, Flags, Options, StorageFlags};
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
@@ -73,7 +73,7 @@ pub(crate) struct UpArgs {
     checks: CheckFlags,
     /// Run the demo: a sample site and job, their monitors, a status page, an inbox channel, and a
     /// page where you can break and fix the site
-    #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_DEMO")]
+    #[arg(long, value_parser = vigilmon_common::scalar::parse_bool, env = "VIGILMON_DEMO")]
     demo: bool,
     /// Configuration files or directories to apply at startup, as with `vigilmon apply`
     #[arg(
@@ -215,7 +215,7 @@ async fn serve(
     let stop = Signals::listen()?.watch(&agents);
     let clock = SystemClock::shared();
     let regions = options.regions.clone();
-    let local = Local {
+    let local = UpOptions {
         has_built_in_agents: true,
         probe_addresses: Some(probe_addresses(&options)),
         waits_for: regions.iter().map(agent_description).collect(),
@@ -223,7 +223,7 @@ async fn serve(
     };
     let limits = vigilmon_runtime::capacity::reserve_built_in(regions.len());
     let coordinator = Coordinator::start(options, local, SharedClock::clone(&clock)).await?;
-    if let Some(context) = coordinator.standing_by(&stop).await {
+    if let Some(context) = coordinator.wait_until_serving(&stop).await {
         // Apply now. Applying at failover would undo the edits made in the meantime.
         if let Some(desired) = desired.take()
             && let Err(failure) = apply(desired, &context).await

@@ -209,7 +209,7 @@ fn read(path: &Path, remaining_bytes: &mut u64) -> Result<File, Failure> {
     *remaining_bytes -= length;
     let text = text::decode(&bytes).map(Cow::into_owned);
     let text = text.map_err(|error| Unreadable {
-        location: Some(error.place()),
+        location: Some(error.position()),
         message: error.to_string(),
     });
     Ok(File {

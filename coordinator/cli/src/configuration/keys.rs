@@ -86,7 +86,7 @@ impl<M: Clone + Default> Keys<M> {
         match second {
             Some(second) => Err(format!(
                 "{second}: {} can have only one {}, and `{first}` is already specified",
-                table.what, rule.noun
+                table.noun, rule.noun
             )),
             None => Ok(keys),
         }
@@ -252,7 +252,7 @@ fn entries(node: &Node) -> Result<Vec<(&str, &Rc<Node>)>, String> {
 const fn is_headers<M>(key: &Key<M>) -> bool {
     matches!(
         key.value,
-        ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_)
+        ValueType::RequestHeaders(_) | ValueType::ResponseHeaders(_)
     )
 }
 

@@ -110,7 +110,7 @@ fn value<M: Default>(value: &ValueType<M>) -> Value {
         ValueType::Count(_) => {
             json!({ "anyOf": [{ "type": "integer", "minimum": 0 }, variable()] })
         }
-        ValueType::Truth(_) => json!({ "anyOf": [{ "type": "boolean" }, variable()] }),
+        ValueType::Boolean(_) => json!({ "anyOf": [{ "type": "boolean" }, variable()] }),
         ValueType::Texts(_)
         | ValueType::Names(_)
         | ValueType::Regions(_)
@@ -118,7 +118,7 @@ fn value<M: Default>(value: &ValueType<M>) -> Value {
         ValueType::Labels(_)
         | ValueType::Matchers(_)
         | ValueType::RequestHeaders(_)
-        | ValueType::AnswerHeaders(_)
+        | ValueType::ResponseHeaders(_)
         | ValueType::Pairs(_)
         | ValueType::Secrets(_) => {
             json!({ "anyOf": [

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use url::Url;
 use vigilmon_common::id::{ChannelId, MonitorId, SilenceId};
-use vigilmon_common::monitor::draft::Known;
+use vigilmon_common::monitor::draft::ValidationContext;
 use vigilmon_common::monitor::{MISREAD_LOGIN, web_login_defect};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::route::RouteNames;
@@ -17,7 +17,7 @@ use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::notify::{email, template};
 use vigilmon_common::percent;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::status_page::Known as KnownToPage;
+use vigilmon_common::status_page::ValidationContext as KnownToPage;
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::{channel, heartbeat, monitor, route, silence, status_page};
 use vigilmon_proto::keys::without_flags;
@@ -73,9 +73,9 @@ pub(crate) fn validate(document: &Document, now: Time, warnings: &mut Vec<String
 fn check_drafts(wire: v1::Configuration, now: Time, warnings: &mut Vec<String>) -> Problems {
     let mut problems = Problems::none();
     let regions = [Region::parse("local").expect("a valid region")];
-    let known = Known {
+    let known = ValidationContext {
         regions: Some(&regions),
-        ..Known::default()
+        ..ValidationContext::default()
     };
     for channel in &wire.channels {
         check_channel(channel, &mut problems);
@@ -181,7 +181,7 @@ fn check_url(kind: &str, text: &str, problems: &mut Problems) {
     };
     if let Err(message) = percent::check_login(&url) {
         problems.add(field, message, percent::DECODE_REMEDY);
-    } else if let Some(problem) = service::misplaced(kind, &text) {
+    } else if let Some(problem) = service::check_url_type(kind, &text) {
         problems.add(field, problem.message, problem.remedy);
     }
 }

@@ -224,7 +224,10 @@ impl Mapping {
         desired: &mut Desired,
     ) {
         let owner = Owner::of(object);
-        let enabled = object.settings.get("enable").map(|it| scalar::truth(it));
+        let enabled = object
+            .settings
+            .get("enable")
+            .map(|it| scalar::parse_bool(it));
         let is_plain = object.settings.is_empty();
         let exclusion = match (object.transient, &object.workload) {
             (Some(Transient::Solver), _) => Some("it solves an ACME challenge"),

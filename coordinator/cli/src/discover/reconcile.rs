@@ -66,7 +66,7 @@ impl Reconciler {
 
             let undefined = selection.undefined();
             let undefined = if is_complete { &undefined[..] } else { &[] };
-            let now = vigilmon_runtime::clock::by_timers().into_std();
+            let now = vigilmon_runtime::clock::tokio_now().into_std();
             let mut removals = self
                 .absences
                 .expired(undefined, &stored, self.remove_after, now);

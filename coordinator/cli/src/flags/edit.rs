@@ -69,7 +69,7 @@ fn unsupported_paths<M: FromFlags>(stored: &M, update: &M) -> Vec<String> {
             ValueType::Text(field)
             | ValueType::Certificates(field)
             | ValueType::PrivateKey(field) => field.path,
-            ValueType::Truth(field) => field.path,
+            ValueType::Boolean(field) => field.path,
             ValueType::Duration(field) => field.path,
             ValueType::Durations(field) => field.path,
             _ => continue,

@@ -32,7 +32,7 @@ pub(super) fn list_path<M>(key: &Key<M>) -> Option<&'static str> {
         | ValueType::Names(field)
         | ValueType::Regions(field)
         | ValueType::Events(field) => Some(field.path),
-        ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => Some(field.path),
+        ValueType::RequestHeaders(field) | ValueType::ResponseHeaders(field) => Some(field.path),
         ValueType::Words(_, field) => Some(field.path),
         ValueType::Durations(field) => Some(field.path),
         ValueType::Labels(field) => Some(field.path),
@@ -186,7 +186,7 @@ fn parse_entry<M: FromFlags>(key: &Key<M>, flag: &str, text: &str) -> Result<Vec
                 .map_err(invalid_flag(flag, exit::USAGE))?;
             Ok(vec![text.to_owned()])
         }
-        ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
+        ValueType::RequestHeaders(_) | ValueType::ResponseHeaders(_) => {
             let header = header(flag, text)?;
             let name = header.name.to_ascii_lowercase();
             Ok(vec![format!("{name}: {}", header.value)])
@@ -219,7 +219,7 @@ fn parse_pattern<M: FromFlags>(
         _ if key.has_label_text() && text.contains(['=', '~']) => parse_entry(key, flag, text),
         ValueType::Labels(_) | ValueType::Matchers(_) => Ok(vec![text.to_owned()]),
         ValueType::Secrets(_) => Ok(text.split('=').take(1).map(str::to_owned).collect()),
-        ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
+        ValueType::RequestHeaders(_) | ValueType::ResponseHeaders(_) => {
             Ok(vec![match value::header(text) {
                 Ok(header) if header.value.is_empty() => header.name.to_ascii_lowercase(),
                 Ok(header) => format!("{}: {}", header.name.to_ascii_lowercase(), header.value),
@@ -354,7 +354,7 @@ impl<M: FromFlags> ListChange<M> {
         let before = |separator: char| entry.split(separator).next().unwrap_or(entry);
         match self.key.value {
             ValueType::Labels(_) | ValueType::Secrets(_) | ValueType::Steps(_) => before('='),
-            ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => before(':'),
+            ValueType::RequestHeaders(_) | ValueType::ResponseHeaders(_) => before(':'),
             ValueType::Names(_) => EntryParts::of(entry).name,
             _ => entry,
         }

@@ -14,7 +14,7 @@ pub(super) fn text<M: FromFlags>(key: &Key<M>, flag: &Flag, is_edit: bool) -> St
         | ValueType::Labels(_)
         | ValueType::Matchers(_)
         | ValueType::RequestHeaders(_)
-        | ValueType::AnswerHeaders(_)
+        | ValueType::ResponseHeaders(_)
         | ValueType::Secrets(_)
         | ValueType::Steps(_) => " (repeatable)",
         ValueType::Names(_)

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 
 use super::{Document, Import, Kind, Object, yaml};
 
@@ -70,14 +70,14 @@ impl Report {
                 (false, _) => skipped += 1,
             }
         }
-        let total = counted(self.checks().count(), "check");
+        let total = pluralize(self.checks().count(), "check");
         let mut summary = format!(
             "{total}: {exact} imported exactly, {changed} imported with changes, {skipped} skipped"
         );
         let others = Kind::ALL.into_iter().filter(|kind| !kind.is_check());
         let others = others.map(|kind| (self.imported(kind).count(), kind.noun()));
         let others = others.filter(|(count, _)| *count > 0);
-        let others: Vec<String> = others.map(|(count, noun)| counted(count, noun)).collect();
+        let others: Vec<String> = others.map(|(count, noun)| pluralize(count, noun)).collect();
         if !others.is_empty() {
             summary.extend(["\nalso imported: ", &others.join(", ")]);
         }

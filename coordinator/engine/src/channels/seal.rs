@@ -223,7 +223,7 @@ impl Checker {
         if let Ok(Err(message)) = Url::parse(&text).map(|it| percent::check_login(&it)) {
             return Err(problem(&field, message, percent::DECODE_REMEDY));
         }
-        match service::misplaced(kind, &text) {
+        match service::check_url_type(kind, &text) {
             Some(mismatch) => Err(problem(&field, mismatch.message, mismatch.remedy)),
             None => Ok((shown, url)),
         }

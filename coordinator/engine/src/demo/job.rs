@@ -73,11 +73,11 @@ impl DemoJob {
             response.status()
         );
         let text = response.text().await.map_err(reqwest::Error::without_url)?;
-        let took = clock.monotonic().saturating_sub(began);
+        let duration = clock.monotonic().saturating_sub(began);
         let report = format!(
             "fetched {} in {} ms\n\n{text}",
             self.site,
-            took.as_millis().max(1)
+            duration.as_millis().max(1)
         );
         let ping = self.client.post(&self.ping_url).body(report).send().await;
         let response = ping.map_err(reqwest::Error::without_url)?;

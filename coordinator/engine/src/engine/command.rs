@@ -5,7 +5,7 @@ use vigilmon_common::id::{AgentId, BootId, IncidentId, MonitorId, SessionId, Tok
 use vigilmon_common::identity;
 use vigilmon_common::incident::{ActionKind, Incident};
 use vigilmon_common::name::{Name, Region};
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 
@@ -36,7 +36,7 @@ impl Actor {
 
 /// A connecting agent whose token, region and versions have been validated.
 #[derive(Debug)]
-pub struct Arrival {
+pub struct ConnectingAgent {
     /// The token that it authenticated with.
     pub token: TokenId,
     /// The agent's self-reported name.
@@ -52,7 +52,7 @@ pub struct Arrival {
     pub session: SessionId,
 }
 
-impl Arrival {
+impl ConnectingAgent {
     /// The agent's ID, derived from its token and name so that it survives restarts.
     #[must_use]
     pub fn agent(&self) -> AgentId {
@@ -178,7 +178,7 @@ pub enum CommandError {
     },
     /// The command is not allowed in the current state.
     #[error("{message}")]
-    Refused {
+    Rejected {
         message: String,
         /// The suggested remedy, or empty.
         hint: String,

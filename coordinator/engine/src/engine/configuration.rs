@@ -20,7 +20,7 @@ use vigilmon_common::notify::gaps::Gaps;
 use vigilmon_common::notify::rotation_gaps::{HORIZON, added_problems};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::unheard::{self, Unrouted, Watched};
+use vigilmon_common::notify::unrouted::{self, Unrouted, Watched};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::references::Updates;
 use vigilmon_common::report::{ReportSettings, ReportUpdate, only_channels, save_warnings};
@@ -90,11 +90,11 @@ impl Configuration {
     pub fn with(&self, plan: &Plan) -> Self {
         let mut after = self.clone();
         for save in &plan.regions {
-            let region = save.now.region.clone();
-            after.regions.insert(region, save.now.clone());
+            let region = save.after.region.clone();
+            after.regions.insert(region, save.after.clone());
         }
         for save in &plan.channels {
-            after.channels.insert(save.now.id, save.now.clone());
+            after.channels.insert(save.after.id, save.after.clone());
         }
         for (id, update) in &plan.reports {
             match update.over(self.reports.get(id)) {
@@ -109,35 +109,35 @@ impl Configuration {
             };
         }
         for save in &plan.routes {
-            after.routes.insert(save.now.id, save.now.clone());
+            after.routes.insert(save.after.id, save.after.clone());
         }
         for save in &plan.status_pages {
-            after.status_pages.insert(save.now.id, save.now.clone());
+            after.status_pages.insert(save.after.id, save.after.clone());
         }
         for (id, save) in &plan.page_details {
-            after.page_details.insert(*id, save.now.without_posts());
+            after.page_details.insert(*id, save.after.without_posts());
         }
         let is_replaced = |id| {
             plan.evicted_silences.contains(&id)
-                || plan.silences.iter().any(|save| save.now.id == id)
+                || plan.silences.iter().any(|save| save.after.id == id)
         };
         after.silences.retain(|one| !is_replaced(one.id));
         after
             .silences
-            .extend(plan.silences.iter().map(|save| save.now.clone()));
-        for removed in &plan.gone {
+            .extend(plan.silences.iter().map(|save| save.after.clone()));
+        for removed in &plan.removed_monitors {
             after.monitors.remove(&removed.spec.name);
         }
         for save in &plan.monitors {
-            let name = save.now.spec.name.clone();
-            after.monitors.insert(name, Arc::clone(&save.now));
+            let name = save.after.spec.name.clone();
+            after.monitors.insert(name, Arc::clone(&save.after));
         }
-        for removed in &plan.gone_heartbeats {
+        for removed in &plan.removed_heartbeats {
             after.heartbeats.remove(&removed.spec.name);
         }
         for save in &plan.heartbeats {
-            let name = save.now.spec.name.clone();
-            after.heartbeats.insert(name, Arc::clone(&save.now));
+            let name = save.after.spec.name.clone();
+            after.heartbeats.insert(name, Arc::clone(&save.after));
         }
         after.put_references(&plan.references);
         after
@@ -165,7 +165,7 @@ impl Configuration {
     #[must_use]
     pub fn silenced_by(&self, after: &Self) -> Unrouted {
         let now = (after.watched(), &after.routing());
-        unheard::silenced((self.watched(), &self.routing()), now)
+        unrouted::silenced((self.watched(), &self.routing()), now)
     }
 
     /// The monitors and heartbeats that become unrouted if `channel` is disabled.
@@ -179,7 +179,7 @@ impl Configuration {
             routing
         };
         let (on, off) = (with(None), with(Some("it fails".to_owned())));
-        unheard::silenced((self.watched(), &on), (self.watched(), &off))
+        unrouted::silenced((self.watched(), &on), (self.watched(), &off))
     }
 
     pub fn gaps(&self, now: Time) -> Gaps {
@@ -259,8 +259,8 @@ impl Configuration {
 /// unless `prune` matches them. The monitors are in [`DesiredMonitors`].
 #[derive(Debug, Default)]
 pub struct DesiredConfiguration {
-    pub regions: Vec<WantedRegion>,
-    pub channels: Vec<WantedChannel>,
+    pub regions: Vec<DesiredRegion>,
+    pub channels: Vec<DesiredChannel>,
     /// The reports of `channels`, by name. The other channels keep theirs.
     pub reports: BTreeMap<Name, ReportUpdate>,
     /// The settings of those `channels` that are rotations, by name. They replace the channel's `kind`.
@@ -308,7 +308,7 @@ impl MonitorOutline {
 
 /// The desired state of a region.
 #[derive(Clone, Debug, Default)]
-pub struct WantedRegion {
+pub struct DesiredRegion {
     /// The region ID.
     pub name: String,
     /// If empty, the display name is derived from the ID.
@@ -319,7 +319,7 @@ pub struct WantedRegion {
 
 /// The desired state of a channel.
 #[derive(Clone, Debug)]
-pub struct WantedChannel {
+pub struct DesiredChannel {
     pub name: String,
     /// The validated settings with encrypted secrets. `None` if they are invalid, in which case the
     /// problems are already recorded.

@@ -13,7 +13,7 @@ use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::Retries;
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
@@ -25,12 +25,12 @@ use super::dependencies::Ancestors;
 use super::dispatch::Dispatch;
 use super::events::Events;
 use super::mailings::SharedMailings;
-use super::older_marks::OlderMarksCache;
+use super::older_uptime_marks::OlderUptimeMarksCache;
 use super::projects::Projects;
 use super::statuses::StatusCache;
 use super::uptime::SharedUptime;
 use crate::metrics::Metrics;
-use crate::notify::Waiting;
+use crate::notify::PendingNotification;
 
 /// Receives outbox entries once they are committed.
 #[async_trait]
@@ -48,7 +48,7 @@ pub trait Notifier: Send + Sync {
     fn holds_changed(&self, _incidents: Vec<IncidentId>) {}
 
     /// A channel's pending entries, ordered by due time. `None` if the notifier does not respond.
-    async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>>;
+    async fn waiting(&self, channel: ChannelId) -> Option<Vec<PendingNotification>>;
 
     /// An incident's escalation steps that have not fired. `None` if the notifier does not respond.
     async fn waiting_steps(&self, _incident: IncidentId) -> Option<Vec<OutboxEntry>> {
@@ -73,7 +73,7 @@ impl Notifier for NoopNotifier {
 
     fn channel_changed(&self, _channel: &Channel) {}
 
-    async fn waiting(&self, _channel: ChannelId) -> Option<Vec<Waiting>> {
+    async fn waiting(&self, _channel: ChannelId) -> Option<Vec<PendingNotification>> {
         Some(Vec::new())
     }
 }
@@ -115,7 +115,7 @@ pub(crate) struct EngineContext {
     pub(crate) ancestors: Ancestors,
     /// Observed time and downtime of the last 90 days.
     pub(crate) uptime: SharedUptime,
-    pub(super) older_marks: OlderMarksCache,
+    pub(super) older_uptime_marks: OlderUptimeMarksCache,
     /// The agents' address policy, if the coordinator knows it.
     pub(crate) probe_addresses: Arc<ArcSwapOption<AddressPolicy>>,
     /// The stored server settings, as last committed.

@@ -8,7 +8,7 @@ use vigilmon_common::decide::View;
 use vigilmon_common::dependency::Graph;
 use vigilmon_common::fleet::presence::LOST_AFTER;
 use vigilmon_common::fleet::skew::SkewTracker;
-use vigilmon_common::fleet::unjudged;
+use vigilmon_common::fleet::unevaluated;
 use vigilmon_common::id::{
     AgentId, ChannelId, MonitorId, ObjectiveId, ProjectId, RouteId, SessionId, SilenceId,
     StatusPageId, TokenId,
@@ -51,7 +51,7 @@ mod status_pages;
 mod subscribers;
 
 pub use catalog::{Catalog, CatalogEntry, alphabetical, contains_folded};
-pub use heartbeats::{CREATED_BY, PingTarget, SlugRefusal};
+pub use heartbeats::{CREATED_BY, PingTarget, SlugRejection};
 use index::Entries;
 pub(crate) use index::Index;
 pub use index::Key;
@@ -624,9 +624,10 @@ impl Directory {
                 ReasonCode::RegionLost,
                 "no agent is connected in this region",
             ),
-            Some(capability) => {
-                Reason::new(ReasonCode::AgentCapability, monitor::lacking(capability))
-            }
+            Some(capability) => Reason::new(
+                ReasonCode::AgentCapability,
+                monitor::missing_capability_reason(capability),
+            ),
         })
     }
 
@@ -639,7 +640,7 @@ impl Directory {
     pub fn agent_token(&self, digest: &[u8; 32], now: Time) -> Option<&AgentTokenRecord> {
         self.agent_tokens
             .get(digest)
-            .filter(|token| token.is_good(now))
+            .filter(|token| token.is_valid(now))
     }
 
     #[must_use]
@@ -665,7 +666,7 @@ impl Directory {
     pub fn api_token(&self, digest: &[u8; 32], now: Time) -> Option<&ApiTokenRecord> {
         self.api_tokens
             .get(digest)
-            .filter(|token| token.is_good(now))
+            .filter(|token| token.is_valid(now))
     }
 
     /// All API tokens, newest first.
@@ -687,13 +688,13 @@ impl Directory {
         let last = incident.transitions.last_mut();
         let evidence = last.and_then(|last| last.evidence.as_mut());
         let regions = evidence.into_iter().flat_map(|it| &mut it.regions);
-        for region in regions.filter(|region| region.standing == VoteState::Abstaining) {
+        for region in regions.filter(|region| region.vote_state == VoteState::Abstaining) {
             let public_only = self.is_public_only(&region.region);
             let why = |owner: &Self| {
                 owner.abstention_reason(monitor, &region.region, &region.agents, public_only)
             };
             if let Some(why) = self.in_region(&region.region, why) {
-                region.because = why;
+                region.no_vote_reason = why;
             }
         }
     }
@@ -717,7 +718,7 @@ impl Directory {
         let connected = agents.iter().filter_map(|one| self.agents.get(&one.agent));
         let mut rejected = connected.flat_map(|agent| &agent.rejected);
         let reject = rejected.find(|reject| reject.monitor == monitor.id)?;
-        Some(unjudged::refusal(reject))
+        Some(unevaluated::rejection_text(reject))
     }
 
     /// Adds the reason to each region that has no vote because its agents cannot check the monitor.
@@ -730,7 +731,7 @@ impl Directory {
             if view
                 .regions
                 .iter()
-                .all(|it| it.standing != VoteState::Abstaining)
+                .all(|it| it.vote_state != VoteState::Abstaining)
             {
                 continue;
             }
@@ -741,13 +742,13 @@ impl Directory {
                 continue;
             };
             let regions = view.regions.iter_mut();
-            for region in regions.filter(|region| region.standing == VoteState::Abstaining) {
+            for region in regions.filter(|region| region.vote_state == VoteState::Abstaining) {
                 let public_only = self.is_public_only(&region.region);
                 let missing = |has: &[String]| spec.missing_capability(public_only, has);
                 let why = |owner: &Self| owner.capable_agent(&region.region, missing).err();
                 let why = self.in_region(&region.region, why);
                 if let Some(why) = why.filter(|why| why.code == ReasonCode::AgentCapability) {
-                    region.because.clone_from(&why.text);
+                    region.no_vote_reason.clone_from(&why.text);
                     region.reason = Some(why);
                 }
             }
@@ -759,7 +760,7 @@ impl Directory {
         for agent in connected {
             for reject in &agent.rejected {
                 if let Some(view) = views.get_mut(&reject.monitor) {
-                    unjudged::note_reject(view, &agent.record.region, reject);
+                    unevaluated::note_reject(view, &agent.record.region, reject);
                 }
             }
         }
@@ -816,7 +817,7 @@ fn ambiguous_agent(several: &[&AgentView], criterion: &str, reference: &str) -> 
     let candidates = sorted
         .iter()
         .map(|a| format!("{} ({}, {})", a.record.id, a.record.region, a.state()));
-    CommandError::Refused {
+    CommandError::Rejected {
         message: format!(
             "{} agents {criterion} `{reference}`: {}",
             several.len(),

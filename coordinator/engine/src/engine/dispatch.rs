@@ -30,7 +30,7 @@ pub enum ToAgent {
     /// A request for on-demand checks.
     CheckNow(CheckNow),
     /// A request to resend the vote summary for these monitors.
-    AskSummary(Vec<MonitorId>),
+    RequestSummary(Vec<MonitorId>),
     /// Closes the session with this reason.
     Close(CloseReason),
 }
@@ -189,7 +189,7 @@ impl Dispatch {
     /// Requests a vote summary for these monitors.
     pub(crate) fn request_summary(&self, agent: AgentId, monitors: Vec<MonitorId>) {
         if let Some(live) = self.lock().live.get(&agent) {
-            let _ = live.sender.try_send(ToAgent::AskSummary(monitors));
+            let _ = live.sender.try_send(ToAgent::RequestSummary(monitors));
         }
     }
 
@@ -223,11 +223,11 @@ impl Dispatch {
             spacing: confirmation.spacing,
             delay: confirmation.delay,
             timeout: None,
-            what: Target::Monitor {
+            target: Target::Monitor {
                 monitor,
                 revision: live.revision,
             },
-            answer: false,
+            returns_results: false,
         };
         // Leave room for deltas, which close the session if the queue is full.
         let is_nearly_full = live.sender.capacity() < live.sender.max_capacity() / 16;

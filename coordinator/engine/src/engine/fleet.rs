@@ -26,7 +26,7 @@ use super::audit;
 use super::command::{CommandError, Object, not_found, owner_of};
 use super::context::EngineContext;
 use super::directory::{AgentView, SharedDirectory};
-use super::heartbeats::{HeartbeatMessage, OwnDowntimes};
+use super::heartbeats::{CoordinatorDowntimes, HeartbeatMessage};
 use super::owner::ShardMessage;
 use super::projects::ProjectState;
 
@@ -37,6 +37,7 @@ mod apply;
 pub(crate) mod assign;
 mod channels;
 mod clock_skew;
+mod coordinator_downtime;
 mod declines;
 mod departed;
 mod failing_channels;
@@ -50,7 +51,6 @@ mod never_pinged;
 mod objectives;
 mod offboarding;
 mod overload;
-mod own_downtime;
 mod ping_urls;
 mod presence;
 mod project_removal;
@@ -76,7 +76,7 @@ mod storage;
 mod subscribers;
 mod system;
 mod tokens;
-mod unjudged;
+mod unevaluated;
 
 pub use accounts::NewInvitation;
 pub(crate) use accounts::check_member_quota;
@@ -195,7 +195,7 @@ impl Fleet {
     pub(crate) async fn run(
         mut self,
         mut mailbox: mpsc::Receiver<Command>,
-        mut downtime: watch::Receiver<Option<OwnDowntimes>>,
+        mut downtime: watch::Receiver<Option<CoordinatorDowntimes>>,
         mut losses: watch::Receiver<Losses>,
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
@@ -218,7 +218,7 @@ impl Fleet {
                 Ok(()) = downtime.changed(), if is_running => {
                     let known = downtime.borrow_and_update().clone();
                     if let Some(known) = known {
-                        agents::log_rejection(self.own_downtime(known).await)?;
+                        agents::log_rejection(self.coordinator_downtime(known).await)?;
                     }
                 }
                 Ok(()) = losses.changed(), if is_running => {

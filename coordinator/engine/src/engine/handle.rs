@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use vigilmon_common::decide::{Status, View};
 use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::id::{IncidentId, MonitorId};
-use vigilmon_common::incident::{ActionKind, Incident, MonitorFacts, Subject};
+use vigilmon_common::incident::{ActionKind, Incident, MonitorDetails, Subject};
 use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::problem::Problems;
@@ -66,10 +66,10 @@ mod status_pages;
 mod subscribers;
 mod uptime;
 
-pub use agent_sessions::HandedOver;
-pub use incident_history::IncidentPlace;
+pub use agent_sessions::SubmittedResults;
+pub use incident_history::IncidentCursor;
 pub(crate) use objectives::FigureCache;
-pub use objectives::Measured;
+pub use objectives::ObjectiveResults;
 pub use observe::{AlertingFault, ProjectSummary};
 pub(crate) use on_demand::PendingChecks;
 pub use on_demand::{CheckRow, CheckTarget};
@@ -77,7 +77,7 @@ pub use recent_history::MonitorHistory;
 pub use settings::BlockedChannel;
 pub use simulation::SimulationPermit;
 pub(crate) use uptime::BATCH;
-pub use uptime::{UptimeLately, Watched};
+pub use uptime::{RecentUptimes, Watched};
 use vigilmon_store::{AgentTokenRecord, ApiTokenRecord, Stores};
 
 use super::command::{
@@ -142,7 +142,7 @@ impl Handle {
 
     /// The cached remarks of the monitors that have any. Take no other lock while reading them.
     #[must_use]
-    pub fn remarks(&self) -> &super::StatusCache<vigilmon_common::decide::Remarks> {
+    pub fn remarks(&self) -> &super::StatusCache<vigilmon_common::decide::StatusNotes> {
         &self.project.remarks
     }
 
@@ -326,7 +326,7 @@ impl Handle {
             // The owner rejects a comment if the incident is resolved while it is queued.
             let is_rejected = matches!(
                 result,
-                Err(CommandError::NotFound { .. } | CommandError::Refused { .. })
+                Err(CommandError::NotFound { .. } | CommandError::Rejected { .. })
             );
             if !is_rejected || self.incident(id).is_ok_and(|it| it.is_open()) {
                 return result;
@@ -408,7 +408,7 @@ impl Handle {
     ) -> Result<Incident, CommandError> {
         let incident = self.incident_ever(id).await?;
         if !incident.is_open() {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: format!("incident {id} is already resolved"),
                 hint: String::new(),
             });
@@ -446,7 +446,7 @@ impl Handle {
     /// Sends a message to the owner of the incident that has this subject.
     pub(super) async fn send_to_owner(
         &self,
-        subject: &MonitorFacts,
+        subject: &MonitorDetails,
         message: IncidentMessage,
     ) -> Result<(), CommandError> {
         if subject.is_heartbeat() {

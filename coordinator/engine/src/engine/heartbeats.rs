@@ -29,9 +29,9 @@ pub use in_flight::InFlightPing;
 pub(crate) use in_flight::InFlightPings;
 pub use intake::IntakeStatus;
 pub(crate) use message::{HeartbeatMessage, PingMessage};
-pub use message::{PingRefusal, PingRequest};
+pub use message::{PingRejection, PingRequest};
 pub(crate) use owner::Owner;
-pub(crate) use unobserved::{OwnDowntime, OwnDowntimes};
+pub(crate) use unobserved::{CoordinatorDowntime, CoordinatorDowntimes};
 
 /// Mailbox capacity. While it is full, pings are rejected and other senders wait.
 pub(crate) const MAILBOX: usize = 8192;

@@ -10,7 +10,7 @@ use vigilmon_common::incident::Incident;
 use vigilmon_common::incident::context::{CONCURRENT_WINDOW, Concurrent, Onset, monitor_of};
 use vigilmon_common::time::Time;
 
-use super::IncidentPlace;
+use super::IncidentCursor;
 
 /// One project's cached incidents.
 #[derive(Clone, Debug, Default)]
@@ -19,9 +19,9 @@ pub struct SharedIncidents(Arc<RwLock<Tables>>);
 #[derive(Debug, Default)]
 struct Tables {
     by_id: HashMap<IncidentId, Arc<Incident>>,
-    all: BTreeMap<IncidentPlace, Arc<Incident>>,
-    open: BTreeMap<IncidentPlace, Arc<Incident>>,
-    by_monitor: HashMap<MonitorId, BTreeMap<IncidentPlace, Arc<Incident>>>,
+    all: BTreeMap<IncidentCursor, Arc<Incident>>,
+    open: BTreeMap<IncidentCursor, Arc<Incident>>,
+    by_monitor: HashMap<MonitorId, BTreeMap<IncidentCursor, Arc<Incident>>>,
     by_start: BTreeMap<(Time, IncidentId), Onset>,
     /// How many resolved incidents were added since archiving last began.
     newly_resolved: usize,
@@ -30,7 +30,7 @@ struct Tables {
 impl Tables {
     fn remove(&mut self, id: IncidentId) {
         if let Some(former) = self.by_id.remove(&id) {
-            let place = IncidentPlace::of(&former);
+            let place = IncidentCursor::of(&former);
             self.all.remove(&place);
             self.open.remove(&place);
             self.by_start.remove(&(former.started_at, id));
@@ -98,7 +98,7 @@ impl SharedIncidents {
     pub(crate) fn find(
         &self,
         monitor: Option<MonitorId>,
-        place: Option<IncidentPlace>,
+        place: Option<IncidentCursor>,
         only_open: bool,
         matches: impl Fn(&Incident) -> bool,
         limit: usize,
@@ -122,7 +122,7 @@ impl SharedIncidents {
     }
 
     pub fn put(&self, incident: Incident) {
-        let (place, incident) = (IncidentPlace::of(&incident), Arc::new(incident));
+        let (place, incident) = (IncidentCursor::of(&incident), Arc::new(incident));
         let mut tables = self.write();
         tables.remove(incident.id);
         if incident.is_open() {

@@ -66,7 +66,7 @@ async fn run_sweeps(
     let mut retention = retention_clock(context).await?;
     let mut was_held = false;
     let mut sweeps = 0_u64;
-    let mut may_summarise = false;
+    let mut may_summarize = false;
     loop {
         tokio::select! {
             biased;
@@ -88,11 +88,11 @@ async fn run_sweeps(
                 let upkeep = maintain_tables(context, periods, sweeps, trusted);
                 stop.run_until_cancelled(upkeep).await.transpose()?;
                 sweeps += 1;
-                may_summarise = true;
+                may_summarize = true;
             }
-            () = tokio::time::sleep(PAUSE), if may_summarise => {
+            () = tokio::time::sleep(PAUSE), if may_summarize => {
                 let now = context.clock.now();
-                may_summarise = context.stores.history.summarise(now).await?;
+                may_summarize = context.stores.history.summarize(now).await?;
             }
         }
     }
@@ -115,7 +115,7 @@ async fn sweep(context: &EngineContext, compacts: bool, trusted: Time) -> anyhow
     context.stores.settle().await?;
     if compacts {
         history
-            .seal(context.applied.stored(), context.clock.now())
+            .compact_results(context.applied.stored(), context.clock.now())
             .await?;
     }
     history.drop_before(trusted - RAW_RETENTION).await?;

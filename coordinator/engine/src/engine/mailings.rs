@@ -45,7 +45,7 @@ impl SubscriberEmail {
 
 pub(crate) enum EmailResult {
     /// The SMTP server's response, with its error message unless the email was sent.
-    Answered(Outcome, String),
+    Responded(Outcome, String),
     /// The SMTP server accepts no emails at the moment.
     Unavailable(String),
     /// It was not sent, because the subscriber or the event no longer exists.
@@ -208,7 +208,7 @@ impl SharedMailings {
         let effect = |change: &Change| match change {
             Change::PutStatusPage(page) => match (is_enabled(&page.id), page.subscriptions) {
                 (false, true) => {
-                    let mailings = Mailings::new(page.posted, now);
+                    let mailings = Mailings::new(page.last_post_number, now);
                     let effect = PageEffect::Enabled(page.project, page.entries.clone(), mailings);
                     Some((page.id, effect))
                 }

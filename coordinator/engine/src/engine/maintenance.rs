@@ -92,7 +92,11 @@ impl ProjectState {
 
     /// The status of each monitor and heartbeat for subscriber emails, or `None` for one that was
     /// deleted. A flapping monitor stays down, because emails would otherwise follow every cycle.
-    pub(crate) fn standing(&self, ids: &[MonitorId], now: Time) -> Vec<Option<PageEntryStatus>> {
+    pub(crate) fn public_statuses(
+        &self,
+        ids: &[MonitorId],
+        now: Time,
+    ) -> Vec<Option<PageEntryStatus>> {
         self.apply_maintenance(ids, self.measured_statuses(ids), now)
     }
 
@@ -161,7 +165,7 @@ impl ProjectState {
                 _ => None,
             };
             Some(EntryStatus {
-                standing: status?,
+                status: status?,
                 inactivity,
             })
         };

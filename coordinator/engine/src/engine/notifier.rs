@@ -6,7 +6,7 @@ use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::incident::{Incident, IncidentStatus, Scope, Subject};
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::delivery::{Failure, FailureKind, Retries};
-use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 use vigilmon_common::notify::{silenced, steps, warnings};
 use vigilmon_common::time::Time;
 
@@ -16,7 +16,7 @@ use super::directory::Key;
 use super::fleet::{self, Repair};
 use super::handle::Handle;
 use super::owner::ShardMessage;
-use crate::notify::{Channels, Sender, Untrusted, Waiting};
+use crate::notify::{Channels, PendingNotification, Sender, Untrusted};
 
 #[async_trait]
 impl Notifier for Sender {
@@ -40,7 +40,7 @@ impl Notifier for Sender {
         Sender::holds_changed(self, incidents);
     }
 
-    async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>> {
+    async fn waiting(&self, channel: ChannelId) -> Option<Vec<PendingNotification>> {
         Sender::waiting(self, channel).await
     }
 
@@ -101,7 +101,7 @@ impl Channels for Handle {
         let reserved = Handle::reserve_emails(&project, emails).await;
         reserved.map_err(|error| match error {
             // Not retried, so that the fallback channel is notified immediately.
-            CommandError::Refused { message, hint } => {
+            CommandError::Rejected { message, hint } => {
                 Failure::new(FailureKind::Permanent, format!("{message}; {hint}"))
             }
             error => Failure::transient(error.to_string()),
@@ -125,7 +125,7 @@ impl Channels for Handle {
         Handle::refund_emails(&project, emails, reserved_at).await;
     }
 
-    fn next_row(&self) -> u64 {
+    fn next_outbox_id(&self) -> u64 {
         self.context.outbox_ids.next()
     }
 
@@ -166,7 +166,7 @@ impl Channels for Handle {
     }
 
     async fn step_due(&self, entry: OutboxEntry) {
-        if matches!(entry.subject, RowSubject::Warning(_))
+        if matches!(entry.subject, OutboxEntrySubject::Warning(_))
             && let Some(monitor) = warnings::monitor_of(&entry)
         {
             let message =
@@ -176,11 +176,11 @@ impl Channels for Handle {
         }
         let project = self.context.projects.owner(&Key::Channel(entry.channel));
         let incident = match &entry.subject {
-            RowSubject::Incident(id) => project.incidents.get(*id),
-            RowSubject::Warning(_)
-            | RowSubject::Test(_)
-            | RowSubject::Report(_)
-            | RowSubject::Shift(_) => None,
+            OutboxEntrySubject::Incident(id) => project.incidents.get(*id),
+            OutboxEntrySubject::Warning(_)
+            | OutboxEntrySubject::Test(_)
+            | OutboxEntrySubject::Report(_)
+            | OutboxEntrySubject::Shift(_) => None,
         };
         let entry = Box::new(entry);
         // Sending fails only while the engine is stopping. The step is due again after a restart.
@@ -196,7 +196,10 @@ impl Channels for Handle {
                 let _ = self.fleet.send(command).await;
             }
             // The janitor has archived the incident, so no owner can evaluate the step.
-            None => self.context.notifier.added(vec![silenced::over(*entry)]),
+            None => self
+                .context
+                .notifier
+                .added(vec![silenced::cancel_obsolete(*entry)]),
         }
     }
 }
@@ -218,7 +221,7 @@ impl Handle {
 
     /// Passes an outbox entry to the owner of its incident, if that is open.
     async fn send_receipt(&self, entry: &OutboxEntry) {
-        let RowSubject::Incident(id) = entry.subject else {
+        let OutboxEntrySubject::Incident(id) = entry.subject else {
             return;
         };
         let project = self.context.projects.owner(&Key::Channel(entry.channel));

@@ -17,11 +17,11 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::decide::{
-    CheckNow, Effect, Input, MonitorState, Readings, Remarks, Status, StatusSummary, Unreported,
+    CheckNow, Effect, Input, MonitorState, Readings, Status, StatusNotes, StatusSummary, Unreported,
 };
 use vigilmon_common::fleet::budget::Allowance;
 use vigilmon_common::id::{AgentId, MonitorId, ProjectId};
-use vigilmon_common::incident::Refusal;
+use vigilmon_common::incident::Rejection;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::recent_history::RecentHistory;
@@ -75,7 +75,7 @@ struct MonitorEntry {
     /// The latest summary for the status cache.
     summary: StatusSummary,
     /// Published together with the summary.
-    remarks: Option<Box<Remarks>>,
+    remarks: Option<Box<StatusNotes>>,
     readings: Readings,
     history: RecentHistory,
     /// Whether [`EngineContext::outvoted`] has an entry for it.
@@ -428,7 +428,7 @@ impl Owner {
         input: Input<'_>,
         now: Time,
         out: &mut PendingCommit,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let Some(watched) = self.monitors.get_mut(&id) else {
             return Ok(());
         };
@@ -487,7 +487,7 @@ impl Owner {
                         .insert(id, watched.state.passed_at(&watched.monitor));
                     let notify = &watched.monitor.spec.notify;
                     let committed = out.transition(&self.context, (id, notify), *incident, now);
-                    watched.state.complete(committed);
+                    watched.state.merge_committed(committed);
                 }
                 Effect::Warning(warning) => {
                     let routing = out.routing(&self.context, project);

@@ -8,13 +8,13 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
-use vigilmon_common::incident::{ActionKind, Incident, Refusal, Subject};
+use vigilmon_common::incident::{ActionKind, Incident, Rejection, Subject};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::body::Body;
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntryState, OutboxEntrySubject};
 use vigilmon_common::notify::plan::plan;
 use vigilmon_common::notify::reroute::reroute;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::{OutboxEntry, RowState, RowSubject};
 use vigilmon_common::notify::{receipts, silenced, warnings};
 use vigilmon_common::time::Time;
 use vigilmon_common::warning::Warning;
@@ -91,7 +91,7 @@ impl PendingCommit {
         // decided before the notifications of the first were planned.
         let before = self.incidents.last();
         if let Some(before) = before.filter(|before| before.id == incident.id) {
-            incident.told.clone_from(&before.told);
+            incident.notified.clone_from(&before.notified);
             incident.scheduled.clone_from(&before.scheduled);
         }
         self.dependencies.transition(&incident);
@@ -146,7 +146,7 @@ impl PendingCommit {
         action: OperatorAction,
         open: Option<(Incident, impl Display)>,
         now: Time,
-        decide: impl FnOnce(String, ActionKind, &mut Self) -> Result<(), Refusal>,
+        decide: impl FnOnce(String, ActionKind, &mut Self) -> Result<(), Rejection>,
     ) {
         let OperatorAction {
             monitor,
@@ -159,7 +159,7 @@ impl PendingCommit {
         let action_name = kind.as_str();
         let result = match open {
             Some((open, _)) if open.id == incident && open.failed_at() > seen_at => {
-                Err(CommandError::Refused {
+                Err(CommandError::Rejected {
                     message: format!("incident {incident} has failed again"),
                     hint: "use its latest notification".to_owned(),
                 })
@@ -170,7 +170,7 @@ impl PendingCommit {
                 return;
             }
             Some((open, name)) if open.id == incident => decide(by.name.clone(), kind, self)
-                .map_err(|refusal| rejection_error(monitor, &name, &refusal)),
+                .map_err(|rejection| rejection_error(monitor, &name, &rejection)),
             // The incident ended while the action was queued, and another may have opened.
             Some(_) | None => Err(not_open(monitor)),
         };
@@ -196,9 +196,9 @@ impl PendingCommit {
         notify: &[ChannelId],
         now: Time,
     ) -> Option<&Incident> {
-        let open = open.filter(|open| entry.subject == RowSubject::Incident(open.id));
+        let open = open.filter(|open| entry.subject == OutboxEntrySubject::Incident(open.id));
         let Some(open) = open else {
-            self.add_entry(silenced::over(entry));
+            self.add_entry(silenced::cancel_obsolete(entry));
             return None;
         };
         let mut incident = open.clone();
@@ -326,7 +326,7 @@ impl PendingCommit {
         changes.extend(incidents.map(Change::PutIncident));
         changes.extend(durables);
         let entries = self.entries.iter().cloned().map(Box::new);
-        changes.extend(entries.map(Change::PutRow));
+        changes.extend(entries.map(Change::PutOutboxEntry));
         if changes.is_empty() {
             return Ok(());
         }
@@ -383,14 +383,14 @@ impl PendingCommit {
     }
 }
 
-fn rejection_error(monitor: MonitorId, name: &impl Display, refusal: &Refusal) -> CommandError {
-    let watched = match refusal {
-        Refusal::NotOpen => return not_open(monitor),
-        Refusal::StillDown { .. } => "monitor",
-        Refusal::StillSilent => "heartbeat",
+fn rejection_error(monitor: MonitorId, name: &impl Display, rejection: &Rejection) -> CommandError {
+    let watched = match rejection {
+        Rejection::NotOpen => return not_open(monitor),
+        Rejection::StillDown { .. } => "monitor",
+        Rejection::StillSilent => "heartbeat",
     };
-    CommandError::Refused {
-        message: format!("the incident for `{name}` cannot be resolved: {refusal}"),
+    CommandError::Rejected {
+        message: format!("the incident for `{name}` cannot be resolved: {rejection}"),
         hint: format!("acknowledge it (`incident ack`), pause the {watched}, or add --force"),
     }
 }
@@ -420,7 +420,7 @@ fn log_transition(incident: &Incident, entries: &[OutboxEntry]) {
 fn log_step(entry: &OutboxEntry) {
     let (channel, key, purpose) = (&entry.channel, &entry.key, entry.purpose);
     match &entry.state {
-        RowState::Suppressed(reason) => {
+        OutboxEntryState::Suppressed(reason) => {
             tracing::info!(%channel, key, ?purpose, reason, "escalation step or reminder suppressed");
         }
         _ if entry.is_waiting() => {

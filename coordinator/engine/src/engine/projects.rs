@@ -52,7 +52,7 @@ pub struct ProjectState {
     pub incidents: SharedIncidents,
     pub(crate) maintenance: SharedMaintenance,
     pub(crate) statuses: MonitorStatuses,
-    pub(crate) remarks: super::StatusCache<vigilmon_common::decide::Remarks>,
+    pub(crate) remarks: super::StatusCache<vigilmon_common::decide::StatusNotes>,
     pub(crate) readings: MonitorReadings,
     pub(crate) response_samples: ResponseSamples,
     pub(crate) objective_figures: super::handle::FigureCache,
@@ -392,7 +392,7 @@ impl Projects {
         {
             return Ok(());
         }
-        Err(CommandError::Refused {
+        Err(CommandError::Rejected {
             message: format!("region `{region}` belongs to another project"),
             hint: "choose another region ID".to_owned(),
         })

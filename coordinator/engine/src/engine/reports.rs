@@ -12,7 +12,7 @@ use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::{Scope, Subject};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::report::{
-    ChannelReport, Covered, Firing, Period, Schedule, Step, Summary, dashboard_link,
+    ChannelReport, Firing, Period, ReportItem, Schedule, Step, Summary, dashboard_link,
 };
 
 use super::command::{Actor, CommandError, Object, not_found};
@@ -24,14 +24,14 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Everything that a report depends on. The result is discarded if this changes before its commit.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Basis {
+pub(super) struct ReportInputs {
     pub(super) channel: ChannelId,
     version: u64,
     zone: Zone,
     pub(super) report: ChannelReport,
 }
 
-impl Basis {
+impl ReportInputs {
     pub(super) fn read(directory: &Directory, id: ChannelId) -> Option<Self> {
         let channel = directory.channels().get(&id)?;
         Some(Self {
@@ -93,7 +93,7 @@ impl Handle {
             let directory = self.directory.read();
             let channel = directory.channel(reference);
             let channel = channel.ok_or_else(|| not_found(Object::Channel, reference))?;
-            Basis::read(&directory, channel.id).ok_or_else(|| CommandError::Refused {
+            ReportInputs::read(&directory, channel.id).ok_or_else(|| CommandError::Rejected {
                 message: format!("channel `{}` has no report", channel.name),
                 hint: "add one with `vigilmon channel edit --report`".to_owned(),
             })?
@@ -105,7 +105,7 @@ impl Handle {
     }
 
     async fn follow_schedule(&self, channel: ChannelId) -> Result<(), CommandError> {
-        let Some(basis) = Basis::read(&self.directory.read(), channel) else {
+        let Some(basis) = ReportInputs::read(&self.directory.read(), channel) else {
             return Ok(());
         };
         let now = self.context.clock.now();
@@ -122,7 +122,11 @@ impl Handle {
     }
 
     /// The serialized event. All of it is derived from the monitors and alerts that have the report's labels.
-    async fn report_body(&self, basis: &Basis, period: &Period) -> Result<String, CommandError> {
+    async fn report_body(
+        &self,
+        basis: &ReportInputs,
+        period: &Period,
+    ) -> Result<String, CommandError> {
         let settings = &basis.report.settings;
         let mut watched = self.watched_with_labels(&settings.labels);
         watched.retain(|one| one.created_at < period.span.to);
@@ -131,7 +135,7 @@ impl Handle {
         for batch in watched.chunks(BATCH) {
             let is_continued = !covered.is_empty();
             let uptimes = self.uptime_page(batch, period.span, is_continued).await?;
-            covered.extend(batch.iter().zip(uptimes).map(|(one, uptime)| Covered {
+            covered.extend(batch.iter().zip(uptimes).map(|(one, uptime)| ReportItem {
                 name: one.name.to_string(),
                 uptime,
                 is_down: down.contains(&one.id),

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::Incident;
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_store::State;
 
 use super::directory::Directory;
@@ -47,15 +47,15 @@ pub(super) struct StoredOutbox<'a>(BTreeMap<IncidentId, Vec<&'a OutboxEntry>>);
 impl<'a> StoredOutbox<'a> {
     pub(super) fn new(state: &'a State) -> Self {
         let mut entries: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for entry in state.rows.values() {
-            if let RowSubject::Incident(id) = entry.subject {
+        for entry in state.outbox.values() {
+            if let OutboxEntrySubject::Incident(id) = entry.subject {
                 entries.entry(id).or_default().push(entry);
             }
         }
         Self(entries)
     }
 
-    pub(super) fn rows(&self, incident: Option<&Incident>) -> &[&'a OutboxEntry] {
+    pub(super) fn entries(&self, incident: Option<&Incident>) -> &[&'a OutboxEntry] {
         let entries = incident.and_then(|incident| self.0.get(&incident.id));
         entries.map_or(&[], Vec::as_slice)
     }

@@ -10,7 +10,7 @@ use vigilmon_proto::convert::spec::{kind_from_wire, kind_to_wire};
 pub(super) fn check(kind: &Kind) -> Result<(), Problems> {
     let mut problems = Problems::none();
     if let Err(nested) = kind_from_wire(&kind_to_wire(kind)) {
-        problems.extend_below(kind.as_str(), nested);
+        problems.extend_with_prefix(kind.as_str(), nested);
     }
     problems.or(())
 }

@@ -36,7 +36,7 @@ use super::events::Events;
 use super::fleet::assign::Assignments;
 use super::fleet::{Fleet, MAILBOX as FLEET_MAILBOX, stored_quarantines};
 use super::handle::{Handle, PendingChecks};
-use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntimes};
+use super::heartbeats::{self, CoordinatorDowntimes, Heartbeats, IntakeStatus};
 use super::incoming;
 use super::janitor;
 use super::jumps::JumpDetector;
@@ -162,7 +162,7 @@ async fn start_tasks(
     let partial_warnings = take(&mut state.partial_warnings);
     let (owners, (assignments, statuses)) = thread::scope(|scope| {
         let assigning = scope.spawn(|| assign(&state, &context.projects, &monitors, now));
-        let owners = adopt(
+        let owners = create_owners(
             &context,
             &state,
             partial_warnings,
@@ -281,7 +281,7 @@ fn build_context(
     uptime: SharedUptime,
     retention: Retention,
 ) -> EngineContext {
-    let newest_entry = state.rows.keys().max().copied().unwrap_or_default();
+    let newest_entry = state.outbox.keys().max().copied().unwrap_or_default();
     // Finished entries are no longer in the state, but the commit number bounds their IDs.
     let newest_entry = newest_entry.max(state.commit.0 << OUTBOX_ID_BITS_PER_COMMIT);
     let budgets = Budgets::new(constants.budget_per_agent, constants.budget_per_host);
@@ -304,7 +304,7 @@ fn build_context(
         outvoted: Default::default(),
         ancestors: Ancestors::load(state.incidents.values()),
         uptime,
-        older_marks: Default::default(),
+        older_uptime_marks: Default::default(),
         has_reports: Arc::default(),
         change_retention: retention.audit.map_or(RETENTION, |it| it.min(RETENTION)),
         probe_addresses: Arc::new(options.probe_addresses.clone().into()),
@@ -345,7 +345,7 @@ fn start_owners(owners: Vec<Owner>, tasks: &Supervisor) -> Arc<[mpsc::Sender<Sha
 }
 
 /// Creates the shard owners, each with the stored state of its monitors.
-fn adopt(
+fn create_owners(
     context: &EngineContext,
     stored: &State,
     mut partial_warnings: BTreeMap<(MonitorId, PartialFailure), DegradedWarning>,
@@ -368,7 +368,7 @@ fn adopt(
         }
         if state.incident().is_some() {
             let routing = context.projects.get(monitor.project).routing();
-            let entries = outbox.rows(state.incident());
+            let entries = outbox.entries(state.incident());
             state.rebuild_scheduled(&monitor.spec.expand(), entries, &routing, now);
         }
         owners[owner_of(monitor.id, count)].adopt(Arc::clone(monitor), state);
@@ -392,7 +392,7 @@ async fn start_heartbeats(
     state: &State,
     mut disruptions: BTreeMap<MonitorId, Disruptions>,
     options: &Options,
-    downtimes: watch::Sender<Option<OwnDowntimes>>,
+    downtimes: watch::Sender<Option<CoordinatorDowntimes>>,
     jumps: JumpDetector,
     tasks: &Supervisor,
 ) -> anyhow::Result<Heartbeats> {
@@ -418,7 +418,9 @@ async fn start_heartbeats(
         }
     }
     owner.rebuild_scheduled(&StoredOutbox::new(state), now);
-    owner.recover(state.pinged, state.alive).await?;
+    owner
+        .recover(state.last_applied_ping, state.intake_available_at)
+        .await?;
     tasks.spawn(
         "heartbeat owner",
         Policy::Critical,

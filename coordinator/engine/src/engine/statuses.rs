@@ -53,7 +53,7 @@ impl Counted for heartbeat::StatusSummary {
 
 impl Counted for decide::Readings {}
 
-impl Counted for decide::Remarks {}
+impl Counted for decide::StatusNotes {}
 
 impl Counted for decide::Unreported {}
 

@@ -18,8 +18,8 @@ use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntryState};
 use vigilmon_common::notify::route::RouteDraft;
-use vigilmon_common::notify::row::{OutboxEntry, RowState};
 use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Clock;
@@ -31,9 +31,9 @@ use vigilmon_store::{
 
 use crate::engine::fleet::Failure;
 use crate::engine::{
-    self, Actor, CommandError, DesiredConfiguration, DesiredMonitors, Handle, InFlightPing,
-    IntakeStatus, MonitorOutline, Notifier, PingRefusal, PingRequest, Waiting, WantedChannel,
-    WantedRegion,
+    self, Actor, CommandError, DesiredChannel, DesiredConfiguration, DesiredMonitors,
+    DesiredRegion, Handle, InFlightPing, IntakeStatus, MonitorOutline, Notifier,
+    PendingNotification, PingRejection, PingRequest,
 };
 use crate::metrics::Metrics;
 use crate::notify::Channels;
@@ -112,7 +112,7 @@ impl Notifier for RecordingNotifier {
 
     fn channel_changed(&self, _channel: &Channel) {}
 
-    async fn waiting(&self, _channel: ChannelId) -> Option<Vec<Waiting>> {
+    async fn waiting(&self, _channel: ChannelId) -> Option<Vec<PendingNotification>> {
         Some(Vec::new())
     }
 }
@@ -457,7 +457,7 @@ impl Fixture {
         &self,
         ping: InFlightPing,
         signal: Signal,
-    ) -> Result<(), PingRefusal> {
+    ) -> Result<(), PingRejection> {
         self.engine.ping(ping, request(signal)).await
     }
 
@@ -471,7 +471,7 @@ impl Fixture {
         notifier.iter().map(|entry| entry.event.clone()).collect()
     }
 
-    pub(in crate::engine) fn rows(&self) -> Vec<OutboxEntry> {
+    pub(in crate::engine) fn outbox(&self) -> Vec<OutboxEntry> {
         self.notifications.entries.lock().unwrap().clone()
     }
 
@@ -482,7 +482,7 @@ impl Fixture {
             .engine
             .fleet(|fleet| Box::pin(async { fleet.tick().await.map_err(Failure::Store) }));
         tick.await.unwrap();
-        let latest: BTreeMap<_, _> = self.rows().into_iter().map(|it| (it.id, it)).collect();
+        let latest: BTreeMap<_, _> = self.outbox().into_iter().map(|it| (it.id, it)).collect();
         for entry in latest.into_values() {
             if entry.is_waiting() && entry.next_at <= self.now() {
                 self.engine.step_due(entry).await;
@@ -497,8 +497,8 @@ impl Fixture {
     /// The event types that were queued for delivery to a channel, in order.
     pub(in crate::engine) fn queued_for(&self, channel: &Channel) -> Vec<String> {
         let is_queued =
-            |entry: &OutboxEntry| entry.state == RowState::Pending && !entry.is_waiting();
-        let entries = self.rows().into_iter().filter(is_queued);
+            |entry: &OutboxEntry| entry.state == OutboxEntryState::Pending && !entry.is_waiting();
+        let entries = self.outbox().into_iter().filter(is_queued);
         entries
             .filter(|entry| entry.channel == channel.id)
             .map(|entry| entry.event)
@@ -553,8 +553,8 @@ pub(in crate::engine) fn request(signal: Signal) -> PingRequest {
 /// A desired configuration together with its monitors.
 #[derive(Default)]
 pub(in crate::engine) struct Desired {
-    pub(in crate::engine) regions: Vec<WantedRegion>,
-    pub(in crate::engine) channels: Vec<WantedChannel>,
+    pub(in crate::engine) regions: Vec<DesiredRegion>,
+    pub(in crate::engine) channels: Vec<DesiredChannel>,
     pub(in crate::engine) routes: Vec<RouteDraft>,
     pub(in crate::engine) monitors: Vec<MonitorDraft>,
     pub(in crate::engine) heartbeats: Vec<HeartbeatDraft>,

@@ -16,7 +16,7 @@ use vigilmon_common::time::Time;
 use vigilmon_store::RegionResult;
 
 use super::testkit::{Fixture, by, secs};
-use super::{Arrival, SESSION_QUEUE, ToAgent};
+use super::{ConnectingAgent, SESSION_QUEUE, ToAgent};
 
 mod accounts;
 mod ack_links;
@@ -98,7 +98,7 @@ impl World {
             fixture,
             agents,
             monitor: created.id,
-            check_hash: created.spec.meaning(),
+            check_hash: created.spec.check_hash(),
         }
     }
 
@@ -122,9 +122,9 @@ impl World {
             monitor: self.monitor,
             agent: self.agents[agent].id,
             run: Run::Slot(started),
-            meaning: self.check_hash,
+            check_hash: self.check_hash,
             started,
-            took: Duration::ZERO,
+            duration: Duration::ZERO,
             lateness: Duration::ZERO,
             outcome: outcome.clone(),
             phases: Phases::default(),
@@ -176,7 +176,7 @@ async fn connect(fixture: &Fixture, region: &str, number: u8) -> Agent {
 }
 
 async fn connect_with(fixture: &Fixture, token: TokenId, region: Region, number: u8) -> Agent {
-    let arrival = Arrival {
+    let arrival = ConnectingAgent {
         token,
         name: Name::parse(&format!("{region}-{number}")).unwrap(),
         region: region.clone(),

@@ -22,7 +22,7 @@ use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{
-    ClockJump, IN_MEMORY, Judged, Mark, RUNNING_MAX, UptimeLog, outages, until_next_mark,
+    ClockJump, Evaluable, IN_MEMORY, RUNNING_MAX, UptimeLog, UptimeMark, outages, until_next_mark,
 };
 use vigilmon_runtime::clock::ClockSteps;
 use vigilmon_store::{Change, State, StoreError, Stores};
@@ -125,7 +125,7 @@ impl SharedUptime {
     async fn split(
         &self,
         stores: &Stores,
-        all: &HashMap<MonitorId, Judged>,
+        all: &HashMap<MonitorId, Evaluable>,
         jump: ClockJump,
     ) -> Result<(), StoreError> {
         let marks = self.read().jump_marks(all, jump);
@@ -286,13 +286,16 @@ async fn mark_minute(context: &EngineContext, now: Time) -> Result<(), StoreErro
     let (uptime, mut current) = (&context.uptime, hour);
     for_each_watched(context, |id, evaluable| current ^= hash_of(id, evaluable));
     if current == uptime.compared.load(Ordering::Relaxed) {
-        let marks = [uptime.read().running_mark(now), Mark::clock_reading(now)];
+        let marks = [
+            uptime.read().running_mark(now),
+            UptimeMark::clock_reading(now),
+        ];
         context.stores.history.mark(&marks).await?;
         uptime.write().advance(&marks, now);
     } else {
         let all = evaluability(context);
         let mut marks = uptime.read().marks(&all, now);
-        marks.push(Mark::clock_reading(now));
+        marks.push(UptimeMark::clock_reading(now));
         context.stores.history.mark(&marks).await?;
         uptime.write().marked(&marks, &all, now);
         // Computed again, because a status may have changed between the two reads.
@@ -300,16 +303,16 @@ async fn mark_minute(context: &EngineContext, now: Time) -> Result<(), StoreErro
         let compared = hashes.fold(hour, |sum, hash| sum ^ hash);
         uptime.compared.store(compared, Ordering::Relaxed);
     }
-    context.older_marks.set(None);
+    context.older_uptime_marks.set(None);
     Ok(())
 }
 
-fn hash_of(id: MonitorId, evaluable: Judged) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::default().hash_one((id, evaluable == Judged::Yes))
+fn hash_of(id: MonitorId, evaluable: Evaluable) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one((id, evaluable == Evaluable::Yes))
 }
 
 /// Whether each monitor and heartbeat can currently be evaluated.
-fn evaluability(context: &EngineContext) -> HashMap<MonitorId, Judged> {
+fn evaluability(context: &EngineContext) -> HashMap<MonitorId, Evaluable> {
     let mut all = HashMap::new();
     for_each_watched(context, |id, evaluable| {
         all.insert(id, evaluable);
@@ -319,14 +322,14 @@ fn evaluability(context: &EngineContext) -> HashMap<MonitorId, Judged> {
 
 /// The log forgets an ID that is not visited, and counts unmarked time as up. An object is therefore
 /// unevaluated from its removal until its restoration has a status.
-fn for_each_watched(context: &EngineContext, mut visit: impl FnMut(MonitorId, Judged)) {
+fn for_each_watched(context: &EngineContext, mut visit: impl FnMut(MonitorId, Evaluable)) {
     for project in context.projects.all() {
         let known = watched_or_removed(&project.directory.read());
         let (monitors, heartbeats) = (project.statuses.read(), project.heartbeat_statuses.read());
         for (id, since) in known {
             let monitor = monitors.get(&id).map(of_monitor);
             let status = monitor.or_else(|| heartbeats.get(&id).map(of_heartbeat));
-            visit(id, status.unwrap_or(Judged::NotSince(since)));
+            visit(id, status.unwrap_or(Evaluable::NotSince(since)));
         }
     }
 }
@@ -345,19 +348,19 @@ fn watched_or_removed(directory: &Directory) -> Vec<(MonitorId, Time)> {
 
 /// Whether a monitor with this status can be evaluated. A muted one is not up, but neither is it
 /// certainly down, because false outages are also resolved with `--force`.
-pub(crate) fn of_monitor(summary: &decide::StatusSummary) -> Judged {
+pub(crate) fn of_monitor(summary: &decide::StatusSummary) -> Evaluable {
     let unknown_since = match summary.status {
         Status::Up | Status::Degraded | Status::Down => None,
         Status::Unknown | Status::Paused => Some(summary.since),
     };
     let since = unknown_since.into_iter().chain(summary.muted_since).min();
-    since.map_or(Judged::Yes, Judged::NotSince)
+    since.map_or(Evaluable::Yes, Evaluable::NotSince)
 }
 
 /// Whether a heartbeat with this status can be evaluated.
-pub(crate) const fn of_heartbeat(summary: &heartbeat::StatusSummary) -> Judged {
+pub(crate) const fn of_heartbeat(summary: &heartbeat::StatusSummary) -> Evaluable {
     match summary.status {
-        HeartbeatStatus::Up | HeartbeatStatus::Late | HeartbeatStatus::Down => Judged::Yes,
-        HeartbeatStatus::New | HeartbeatStatus::Paused => Judged::NotSince(summary.since),
+        HeartbeatStatus::Up | HeartbeatStatus::Late | HeartbeatStatus::Down => Evaluable::Yes,
+        HeartbeatStatus::New | HeartbeatStatus::Paused => Evaluable::NotSince(summary.since),
     }
 }

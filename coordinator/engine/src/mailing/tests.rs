@@ -25,7 +25,7 @@ fn post_email(title: &str, text: &str) -> SubscriberEmail {
         subscriptions: true,
         notify_after: Duration::ZERO,
         password: None,
-        posted: 1,
+        last_post_number: 1,
         created_at: Time::EPOCH,
         version: 1,
         project: Default::default(),

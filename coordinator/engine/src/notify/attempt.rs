@@ -11,7 +11,7 @@ use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue};
 use vigilmon_common::notify::delivery::{Attempted, Failure, FailureKind, limit_notice};
 use vigilmon_common::notify::message::Message;
-use vigilmon_common::notify::row::{OutboxEntry, message_key};
+use vigilmon_common::notify::outbox::{OutboxEntry, message_key};
 use vigilmon_common::notify::service::twilio_call;
 use vigilmon_common::notify::service::{Outgoing, Settings};
 use vigilmon_common::notify::{ack, template};
@@ -22,19 +22,19 @@ use vigilmon_store::secret::SecretKey;
 use zeroize::Zeroizing;
 
 use super::email::Mailer;
-use super::post::Poster;
+use super::post::NotificationClient;
 use super::webhook;
 use crate::channels::{MAIL_REMEDY, MEMBERS_REMEDY, NO_TEMPLATES, NO_TEMPLATES_REMEDY};
 use crate::demo::inbox::{Inbox, InboxMessage};
-use crate::smtp::{Authorities, Smtp};
+use crate::smtp::{CaCertificates, Smtp};
 
 mod endpoints;
 
 pub struct Senders {
     key: SecretKey,
-    poster: Poster,
-    /// For untrusted projects. A pooled connection of `poster` may lead to a private address.
-    public_poster: Poster,
+    client: NotificationClient,
+    /// For untrusted projects. A pooled connection of `client` may lead to a private address.
+    public_client: NotificationClient,
     mailer: Option<Mailer>,
     inbox: Inbox,
     renders_templates: bool,
@@ -72,8 +72,8 @@ impl Senders {
     ) -> anyhow::Result<Self> {
         Ok(Self {
             key,
-            poster: Poster::new(Arc::new(addresses))?,
-            public_poster: Poster::new(Arc::new(AddressPolicy::public_only()))?,
+            client: NotificationClient::new(Arc::new(addresses))?,
+            public_client: NotificationClient::new(Arc::new(AddressPolicy::public_only()))?,
             mailer: smtp.map(Mailer::new).transpose()?,
             inbox,
             renders_templates: true,
@@ -93,8 +93,8 @@ impl Senders {
     #[must_use]
     pub fn with_proxy(self, proxy: ProxySettings) -> Self {
         Self {
-            poster: self.poster.with_proxy(proxy.clone()),
-            public_poster: self.public_poster.with_proxy(proxy),
+            client: self.client.with_proxy(proxy.clone()),
+            public_client: self.public_client.with_proxy(proxy),
             ..self
         }
     }
@@ -103,11 +103,11 @@ impl Senders {
     ///
     /// # Errors
     /// TLS cannot be set up.
-    pub fn with_authorities(self, authorities: &Authorities) -> anyhow::Result<Self> {
+    pub fn with_authorities(self, authorities: &CaCertificates) -> anyhow::Result<Self> {
         let certificates = authorities.certificates();
         Ok(Self {
-            poster: self.poster.with_certificates(certificates)?,
-            public_poster: self.public_poster.with_certificates(certificates)?,
+            client: self.client.with_certificates(certificates)?,
+            public_client: self.public_client.with_certificates(certificates)?,
             ..self
         })
     }
@@ -148,9 +148,9 @@ impl Senders {
         attempt: &Attempt<'_>,
         now: Time,
     ) -> Result<Attempted, Failure> {
-        let poster = match attempt.untrusted {
-            Some(_) => &self.public_poster,
-            None => &self.poster,
+        let client = match attempt.untrusted {
+            Some(_) => &self.public_client,
+            None => &self.client,
         };
         let entry = &attempt.entries[0];
         if attempt.entries.len() > 1 && !channel.kind.uses_digests() {
@@ -183,7 +183,7 @@ impl Senders {
                         "the template output is empty for this event".to_owned(),
                     ));
                 };
-                webhook::send(poster, &url, &secret, &entry.key, &body, headers, now).await
+                webhook::send(client, &url, &secret, &entry.key, &body, headers, now).await
             }
             ChannelKind::Post {
                 service, settings, ..
@@ -203,7 +203,7 @@ impl Senders {
                         .transpose()?,
                     key: message_key(attempt.entries),
                 };
-                poster.send(service, &decrypted, &outgoing, now).await
+                client.send(service, &decrypted, &outgoing, now).await
             }
             ChannelKind::Email { to } => match &self.mailer {
                 Some(mailer) => {

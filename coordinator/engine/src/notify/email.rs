@@ -12,10 +12,10 @@ use lettre::message::{Mailbox, Message as Mail, MultiPart};
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::notify::delivery::limit_notice::Notified;
 use vigilmon_common::notify::delivery::{
-    Attempted, DeliveryOutcome, Failure, FailureKind, Refusal,
+    Attempted, DeliveryOutcome, Failure, FailureKind, RejectedRecipient,
 };
 use vigilmon_common::notify::message::{Fact, Message};
-use vigilmon_common::notify::row::{OutboxEntry, Recipients, RowSubject, message_key};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject, Recipients, message_key};
 use vigilmon_common::time::Time;
 
 use crate::smtp::{self, Replies, Session, Sessions, Smtp, address};
@@ -41,8 +41,8 @@ struct Recipient {
 #[derive(Default)]
 struct Outcome {
     accepted: usize,
-    said: String,
-    rejections: Vec<Refusal>,
+    response: String,
+    rejections: Vec<RejectedRecipient>,
     /// How many of the rejections are due to a failed transaction, not to the recipient.
     transaction_failures: usize,
 }
@@ -93,7 +93,7 @@ impl Mailer {
             });
         }
         let opened = match entry.subject {
-            RowSubject::Report(_) => Box::pin(self.sessions.open_bulk()).await,
+            OutboxEntrySubject::Report(_) => Box::pin(self.sessions.open_bulk()).await,
             _ => self.sessions.open().await,
         };
         let mut session = match opened {
@@ -131,11 +131,18 @@ impl Mailer {
             return;
         }
         let attempted = self.send(to, &[entry], notice).await;
-        match attempted.answer {
+        match attempted.outcome {
             DeliveryOutcome::Delivered => return,
-            DeliveryOutcome::ByReceiver { mut refusals, .. } => {
-                refusals.retain(|rejection| !rejection.is_final());
-                due.retain(|it| refusals.iter().any(|one| one.receiver == it.identity));
+            DeliveryOutcome::ByReceiver {
+                mut rejected_recipients,
+                ..
+            } => {
+                rejected_recipients.retain(|rejection| !rejection.is_final());
+                due.retain(|it| {
+                    rejected_recipients
+                        .iter()
+                        .any(|one| one.receiver == it.identity)
+                });
             }
             DeliveryOutcome::Failed(_)
             | DeliveryOutcome::Withheld(_)
@@ -188,9 +195,13 @@ impl Mailer {
         // Lets email clients thread the messages of one incident or warning.
         mail = match &entry.subject {
             _ if entries.len() > 1 => mail,
-            RowSubject::Incident(id) => mail.references(format!("<incident-{id}@{domain}>")),
-            RowSubject::Warning(id) => mail.references(format!("<warning-{id}@{domain}>")),
-            RowSubject::Test(_) | RowSubject::Report(_) | RowSubject::Shift(_) => mail,
+            OutboxEntrySubject::Incident(id) => {
+                mail.references(format!("<incident-{id}@{domain}>"))
+            }
+            OutboxEntrySubject::Warning(id) => mail.references(format!("<warning-{id}@{domain}>")),
+            OutboxEntrySubject::Test(_)
+            | OutboxEntrySubject::Report(_)
+            | OutboxEntrySubject::Shift(_) => mail,
         };
         mail = mail.raw_header(smtp::message::recipients(to));
         let parts = match report::of(entry) {
@@ -224,7 +235,7 @@ impl Outcome {
             Ok(replies) => {
                 if let Some(reply) = replies.accepted {
                     self.accepted += to.len() - replies.rejected.len();
-                    self.said = reply;
+                    self.response = reply;
                 }
                 replies.rejected
             }
@@ -233,11 +244,11 @@ impl Outcome {
                 (0..to.len()).map(|at| (at, failure.clone())).collect()
             }
         };
-        let refusals = rejected.into_iter().map(|(at, failure)| Refusal {
+        let rejected_recipients = rejected.into_iter().map(|(at, failure)| RejectedRecipient {
             receiver: to[at].identity.clone(),
             failure,
         });
-        self.rejections.extend(refusals);
+        self.rejections.extend(rejected_recipients);
     }
 
     fn attempted(mut self) -> Attempted {
@@ -249,9 +260,9 @@ impl Outcome {
             }
         }
         if reached > 0 && self.rejections.is_empty() {
-            return Attempted::delivered(format!("accepted by the SMTP server: {}", self.said));
+            return Attempted::delivered(format!("accepted by the SMTP server: {}", self.response));
         }
-        let summary = Refusal::told(&self.rejections);
+        let summary = RejectedRecipient::summary(&self.rejections);
         let detail = match reached {
             0 => summary,
             _ => {
@@ -260,9 +271,9 @@ impl Outcome {
             }
         };
         Attempted {
-            answer: DeliveryOutcome::ByReceiver {
+            outcome: DeliveryOutcome::ByReceiver {
                 reached: reached > 0,
-                refusals: self.rejections,
+                rejected_recipients: self.rejections,
             },
             detail,
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc, oneshot};
 use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::notify::delivery::Retries;
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 
 /// The maximum number of queued events.
 const MAILBOX_MAX: usize = 1024;
@@ -40,7 +40,7 @@ pub(super) enum Event {
     SilenceEnded,
     HoldsChanged(Vec<IncidentId>),
     /// A request for a channel's pending entries.
-    ListPending(ChannelId, oneshot::Sender<Vec<Waiting>>),
+    ListPending(ChannelId, oneshot::Sender<Vec<PendingNotification>>),
     /// A request for an incident's escalation steps that have not fired.
     ListSteps(IncidentId, oneshot::Sender<Vec<OutboxEntry>>),
     CountRetries(oneshot::Sender<Retries>),
@@ -48,9 +48,9 @@ pub(super) enum Event {
 
 /// A pending outbox entry.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Waiting {
+pub struct PendingNotification {
     /// The entry as last saved, with the time of its next attempt.
-    pub row: OutboxEntry,
+    pub entry: OutboxEntry,
     /// The notification's title.
     pub subject: String,
     /// Whether a delivery attempt is in progress.
@@ -100,13 +100,16 @@ impl Sender {
     }
 
     /// A channel's pending entries, earliest first. `None` if the worker does not respond.
-    pub async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>> {
+    pub async fn waiting(&self, channel: ChannelId) -> Option<Vec<PendingNotification>> {
         let listed = tokio::time::timeout(QUERY_TIMEOUT, self.list_pending(channel));
         listed.await.ok()?
     }
 
     /// Like [`Self::waiting`], without a timeout.
-    pub(crate) async fn list_pending(&self, channel: ChannelId) -> Option<Vec<Waiting>> {
+    pub(crate) async fn list_pending(
+        &self,
+        channel: ChannelId,
+    ) -> Option<Vec<PendingNotification>> {
         let (reply, response) = oneshot::channel();
         let request = Event::ListPending(channel, reply);
         self.events.send(request).await.ok()?;

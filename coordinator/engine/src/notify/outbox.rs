@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use vigilmon_common::notify::delivery::Change;
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_store as store;
 use vigilmon_store::{DeliveryRecord, HistoryRecord, StateStore, StoreError};
 
@@ -11,7 +11,7 @@ pub(super) struct Outbox(pub(super) Arc<dyn StateStore>);
 
 impl Outbox {
     pub(super) async fn load(&self) -> Result<Vec<OutboxEntry>, StoreError> {
-        self.0.rows().await
+        self.0.outbox().await
     }
 
     /// Commits the changes and their delivery records atomically and durably.
@@ -21,9 +21,9 @@ impl Outbox {
         records: Vec<DeliveryRecord>,
     ) -> Result<(), StoreError> {
         let change = |change| match change {
-            Change::Save(entry) => store::Change::PutRow(Box::new(entry)),
-            Change::Settle(entry) => store::Change::RemoveRow(entry.id),
-            Change::Forget(id) => store::Change::RemoveRow(id),
+            Change::Save(entry) => store::Change::PutOutboxEntry(Box::new(entry)),
+            Change::Settle(entry) => store::Change::RemoveOutboxEntry(entry.id),
+            Change::Forget(id) => store::Change::RemoveOutboxEntry(id),
         };
         let record = |r| store::Change::Record(HistoryRecord::Delivery(r));
         let changes = changes.into_iter().map(change);

@@ -17,7 +17,7 @@ use rustls_pki_types::CertificateDer;
 use tokio::net::TcpStream;
 use vigilmon_common::address::{AddressPolicy, Denied};
 use vigilmon_common::notify::delivery::{
-    Attempted, DeliveryOutcome, Failure, FailureKind, Refusal, retry_after,
+    Attempted, DeliveryOutcome, Failure, FailureKind, RejectedRecipient, retry_after,
 };
 use vigilmon_common::notify::service::{self, Header, JSON, Outgoing, Reply, Service, Settings};
 use vigilmon_common::proxy::ProxySettings;
@@ -45,14 +45,14 @@ const RESPONSE_MAX: usize = 16 * 1024;
 const IDLE_MAX: usize = 64;
 
 /// The HTTP client for notifications.
-pub(super) struct Poster {
+pub(super) struct NotificationClient {
     client: Client,
     policy: Arc<AddressPolicy>,
     tls: Arc<rustls::ClientConfig>,
     proxy: ProxySettings,
 }
 
-impl Poster {
+impl NotificationClient {
     /// Creates a client that is restricted by `policy`.
     ///
     /// # Errors
@@ -120,7 +120,7 @@ impl Poster {
                 outcome.detail
             );
         }
-        if let (DeliveryOutcome::Delivered, Some(caveat)) = (&outcome.answer, service.caveat) {
+        if let (DeliveryOutcome::Delivered, Some(caveat)) = (&outcome.outcome, service.caveat) {
             outcome.detail = format!("{}; {caveat}", outcome.detail);
         }
         outcome
@@ -150,19 +150,19 @@ impl Poster {
             let classify = |reply: &Reply| {
                 moved = (service.moved)(reply);
                 let reply = reply.without_link_of(&outgoing.message);
-                (service.answer)(settings, &reply.without_credentials(&credentials))
+                (service.classify_response)(settings, &reply.without_credentials(&credentials))
             };
             let request = self.request(method.clone(), &request.url, headers.clone(), request.body);
             outcome = self.attempt(request, now, classify).await;
             if index > 0
                 && service.opens_alert.is_some()
-                && let DeliveryOutcome::Failed(failure) = &mut outcome.answer
+                && let DeliveryOutcome::Failed(failure) = &mut outcome.outcome
                 && let Some(state) = (outgoing.body.as_ref()).and_then(service::partial_alert_state)
             {
                 failure.text = format!("{}; {state}", failure.text);
                 outcome.detail.clone_from(&failure.text);
             }
-            if outcome.answer != DeliveryOutcome::Delivered {
+            if outcome.outcome != DeliveryOutcome::Delivered {
                 return (outcome, moved);
             }
         }
@@ -199,16 +199,22 @@ impl Poster {
         };
         match classify(&reply) {
             DeliveryOutcome::Failed(failure) => Attempted::failed(failure),
-            DeliveryOutcome::ByReceiver { reached, refusals } => Attempted {
+            DeliveryOutcome::ByReceiver {
+                reached,
+                rejected_recipients,
+            } => Attempted {
                 detail: format!(
                     "{status}, but not delivered to {}",
-                    Refusal::told(&refusals)
+                    RejectedRecipient::summary(&rejected_recipients)
                 ),
-                answer: DeliveryOutcome::ByReceiver { reached, refusals },
+                outcome: DeliveryOutcome::ByReceiver {
+                    reached,
+                    rejected_recipients,
+                },
             },
             outcome => Attempted {
                 detail: status.to_string(),
-                answer: outcome,
+                outcome,
             },
         }
     }

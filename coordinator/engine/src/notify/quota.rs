@@ -5,7 +5,7 @@
 
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::delivery::{Attempted, DeliveryOutcome, FailureKind};
-use vigilmon_common::notify::row::RowSubject;
+use vigilmon_common::notify::outbox::OutboxEntrySubject;
 use vigilmon_common::report;
 use vigilmon_common::time::Time;
 
@@ -43,7 +43,7 @@ pub(super) async fn within_email_limit(
         Ok(at) => at,
         Err(failure) => {
             // A test reports the error to its caller, and a limit of 0 disables email.
-            let is_test = matches!(entry.subject, RowSubject::Test(_));
+            let is_test = matches!(entry.subject, OutboxEntrySubject::Test(_));
             // The notice quotes the project's name and plan, which are not for customers.
             let is_internal = !is_report && !channels.is_report_only(channel);
             if failure.kind == FailureKind::Permanent && !is_test && is_internal && limit != Some(0)
@@ -54,12 +54,12 @@ pub(super) async fn within_email_limit(
         }
     };
     let attempted = send.await;
-    let unsent = match &attempted.answer {
+    let unsent = match &attempted.outcome {
         DeliveryOutcome::Delivered => 0,
         DeliveryOutcome::ByReceiver {
             reached: true,
-            refusals,
-        } => refusals.len().min(recipients),
+            rejected_recipients,
+        } => rejected_recipients.len().min(recipients),
         DeliveryOutcome::ByReceiver { .. }
         | DeliveryOutcome::Failed(_)
         | DeliveryOutcome::Withheld(_)

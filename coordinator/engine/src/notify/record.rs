@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use vigilmon_common::notify::body::Body;
-use vigilmon_common::notify::delivery::{Change, DeliveryOutcome, Refusal};
+use vigilmon_common::notify::delivery::{Change, DeliveryOutcome, RejectedRecipient};
 use vigilmon_common::notify::message::Message;
-use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntryState, OutboxEntrySubject, Purpose};
 use vigilmon_common::report;
 use vigilmon_common::time::Time;
-use vigilmon_store::{DeliveryRecord, DeliveryResult, KeptMessage, RefusalRecord};
+use vigilmon_store::{DeliveryRecord, DeliveryResult, RejectedRecipientRecord, StoredMessage};
 
 use super::worker::Finished;
 
@@ -34,58 +34,64 @@ pub(super) fn records(
         };
         let tried = finished.filter(|f| f.entries.contains(&entry.id));
         let (result, detail) = match &entry.state {
-            RowState::Pending => (DeliveryResult::Failed, tried?.outcome.detail.clone()),
-            RowState::Sent(_) => (DeliveryResult::Sent, tried?.outcome.detail.clone()),
-            RowState::Dead(why) => (DeliveryResult::Dead, why.clone()),
-            RowState::Suppressed(why) => (DeliveryResult::Suppressed, why.clone()),
-            RowState::Superseded(by) => (DeliveryResult::Superseded, format!("superseded by {by}")),
+            OutboxEntryState::Pending => (DeliveryResult::Failed, tried?.outcome.detail.clone()),
+            OutboxEntryState::Sent(_) => (DeliveryResult::Sent, tried?.outcome.detail.clone()),
+            OutboxEntryState::Dead(why) => (DeliveryResult::Dead, why.clone()),
+            OutboxEntryState::Suppressed(why) => (DeliveryResult::Suppressed, why.clone()),
+            OutboxEntryState::Superseded(by) => {
+                (DeliveryResult::Superseded, format!("superseded by {by}"))
+            }
         };
         let was_tried = tried.is_some_and(|f| {
             !matches!(
-                f.outcome.answer,
+                f.outcome.outcome,
                 DeliveryOutcome::Withheld(_) | DeliveryOutcome::Skipped(_)
             )
         });
         Some(DeliveryRecord {
-            row: entry.id,
+            entry_id: entry.id,
             key: entry.key.clone(),
             channel: entry.channel,
             incident: match &entry.subject {
-                RowSubject::Incident(incident) => Some(*incident),
-                RowSubject::Warning(_)
-                | RowSubject::Test(_)
-                | RowSubject::Report(_)
-                | RowSubject::Shift(_) => None,
+                OutboxEntrySubject::Incident(incident) => Some(*incident),
+                OutboxEntrySubject::Warning(_)
+                | OutboxEntrySubject::Test(_)
+                | OutboxEntrySubject::Report(_)
+                | OutboxEntrySubject::Shift(_) => None,
             },
             event: entry.event.clone(),
             attempt: if was_tried { entry.attempts } else { 0 },
             at: tried.map_or(now, |f| f.at),
-            took: tried.map_or(Duration::ZERO, |f| f.took),
+            duration: tried.map_or(Duration::ZERO, |f| f.duration),
             result,
             detail,
             subject: subject(entry),
             message: message_for_resend(entry),
             receiver: entry.recipients.only.clone(),
-            refusals: tried.map_or_else(Vec::new, |f| refusals(&f.outcome.answer)),
+            rejected_recipients: tried
+                .map_or_else(Vec::new, |f| rejected_recipients(&f.outcome.outcome)),
         })
     };
     changes.iter().filter_map(of_change).collect()
 }
 
-fn refusals(outcome: &DeliveryOutcome) -> Vec<RefusalRecord> {
-    let refusals = match outcome {
-        DeliveryOutcome::ByReceiver { refusals, .. } => refusals.as_slice(),
+fn rejected_recipients(outcome: &DeliveryOutcome) -> Vec<RejectedRecipientRecord> {
+    let rejected_recipients = match outcome {
+        DeliveryOutcome::ByReceiver {
+            rejected_recipients,
+            ..
+        } => rejected_recipients.as_slice(),
         DeliveryOutcome::Delivered
         | DeliveryOutcome::Failed(_)
         | DeliveryOutcome::Withheld(_)
         | DeliveryOutcome::Skipped(_) => &[],
     };
-    let record = |rejection: &Refusal| RefusalRecord {
+    let record = |rejection: &RejectedRecipient| RejectedRecipientRecord {
         receiver: rejection.receiver.clone(),
         detail: rejection.failure.text.clone(),
         is_final: rejection.is_final(),
     };
-    refusals.iter().map(record).collect()
+    rejected_recipients.iter().map(record).collect()
 }
 
 /// The title of an entry's notification.
@@ -103,13 +109,13 @@ pub(super) fn subject(entry: &OutboxEntry) -> String {
     title.chars().take(SUBJECT_MAX).collect()
 }
 
-fn message_for_resend(entry: &OutboxEntry) -> Option<KeptMessage> {
-    let has_message = entry.state != RowState::Pending && !entry.body.is_empty();
+fn message_for_resend(entry: &OutboxEntry) -> Option<StoredMessage> {
+    let has_message = entry.state != OutboxEntryState::Pending && !entry.body.is_empty();
     let limit = match entry.event.as_str() {
         report::EVENT => REPORT_BODY_MAX,
         _ => BODY_MAX,
     };
-    (has_message && entry.body.len() <= limit).then(|| KeptMessage {
+    (has_message && entry.body.len() <= limit).then(|| StoredMessage {
         seq: entry.seq,
         copy_of: match entry.purpose {
             Purpose::Fallback(of) => Some(of),

@@ -15,8 +15,8 @@ use tokio::task::JoinSet;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed};
-use vigilmon_common::notify::plan::test_row;
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
+use vigilmon_common::notify::plan::channel_test_entry;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::{Stopwatch, SystemClock};
 use vigilmon_store::secret::SecretKey;
@@ -171,14 +171,14 @@ pub(super) fn webhook_channel(n: u8, url: &str) -> Channel {
 /// An `incident.opened` outbox entry. Each `id` has a different incident.
 pub(super) fn test_entry(id: u64, channel: u8) -> OutboxEntry {
     use vigilmon_common::id::IncidentId;
-    use vigilmon_common::notify::row::RowSubject;
+    use vigilmon_common::notify::outbox::OutboxEntrySubject;
     let mut incident = [0; 16];
     incident[..8].copy_from_slice(&id.to_be_bytes());
     OutboxEntry {
-        subject: RowSubject::Incident(IncidentId::from_bytes(incident)),
+        subject: OutboxEntrySubject::Incident(IncidentId::from_bytes(incident)),
         key: format!("msg_{id}_{channel}"),
         event: "incident.opened".to_owned(),
         body: include_str!("testkit/opened.json").trim_end().to_owned(),
-        ..test_row(channel_id(channel), "", id, now())
+        ..channel_test_entry(channel_id(channel), "", id, now())
     }
 }

@@ -10,8 +10,8 @@ use tokio::time::{sleep, timeout};
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::unstored::{NextAttempt, UnstoredDelivery, copy_after};
 use vigilmon_common::notify::delivery::{Attempted, DeliveryOutcome};
+use vigilmon_common::notify::outbox::{OutboxEntry, Purpose};
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::{OutboxEntry, Purpose};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::{self, SharedClock};
 
@@ -30,7 +30,7 @@ impl Senders {
         clock: &SharedClock,
         limit: Duration,
     ) {
-        let started = clock::by_timers();
+        let started = clock::tokio_now();
         let start = |NextAttempt { entry, delay }| async move {
             let channel = routing.channels.get(&entry.channel)?;
             let attempt = async {
@@ -80,12 +80,12 @@ impl Senders {
             copy_of: primary.map(|it| it.name.to_string()),
             down_now: None,
         };
-        let Attempted { answer, detail } = match &channel.disabled {
+        let Attempted { outcome, detail } = match &channel.disabled {
             Some(why) => Attempted::withheld(format!("the channel is disabled: {why}")),
             None => self.send(channel, &attempt, now).await,
         };
         let name = &channel.name;
-        match answer {
+        match outcome {
             DeliveryOutcome::Failed(_) | DeliveryOutcome::ByReceiver { .. } => {
                 tracing::warn!(channel = %name, error = detail, "unstored notification failed");
             }
@@ -95,7 +95,7 @@ impl Senders {
                 tracing::info!(channel = %name, detail, "unstored notification attempted");
             }
         }
-        answer
+        outcome
     }
 }
 

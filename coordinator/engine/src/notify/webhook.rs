@@ -8,11 +8,11 @@ use vigilmon_common::notify::delivery::{Attempted, Failure, FailureKind};
 use vigilmon_common::notify::service::Reply;
 use vigilmon_common::time::Time;
 
-use super::post::Poster;
+use super::post::NotificationClient;
 
 /// Posts `body` with the idempotency key `key`. The signature covers its exact bytes.
 pub(super) async fn send(
-    poster: &Poster,
+    client: &NotificationClient,
     url: &str,
     secret: &str,
     key: &str,
@@ -25,7 +25,7 @@ pub(super) async fn send(
         Err(failure) => return Attempted::failed(failure),
     }
     let outcome = |reply: &Reply| reply.webhook_outcome(url);
-    poster
+    client
         .post(url, headers, body.to_owned(), now, outcome)
         .await
 }

@@ -20,7 +20,7 @@ use vigilmon_common::notify::delivery::{
     Attempted, Change, Delivery, DeliveryOutcome, Effects, Failure, FailureKind, Input, Limits,
     Report,
 };
-use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntryState, OutboxEntrySubject, Purpose};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::{ClockSteps, SharedClock, Stopwatch};
 use vigilmon_runtime::random;
@@ -28,7 +28,7 @@ use vigilmon_store::postgres::Lease;
 use vigilmon_store::{DeliveryRecord, StateStore};
 
 use super::attempt::{Attempt, Senders, Untrusted};
-use super::mailbox::{Event, Mailbox, Waiting};
+use super::mailbox::{Event, Mailbox, PendingNotification};
 use super::outbox::Outbox;
 use super::quota::within_email_limit;
 use super::record::{records, subject};
@@ -83,7 +83,7 @@ pub trait Channels: Send + Sync {
     async fn refund_emails(&self, _channel: &Channel, _emails: u32, _reserved_at: Time) {}
 
     /// Allocates an ID for a new outbox entry.
-    fn next_row(&self) -> u64;
+    fn next_outbox_id(&self) -> u64;
 
     /// Disables a channel whose destination no longer accepts notifications.
     async fn disable(&self, id: ChannelId, why: String);
@@ -170,7 +170,7 @@ impl SendersSlot {
 pub(super) struct Finished {
     pub(super) entries: BTreeSet<u64>,
     pub(super) at: Time,
-    pub(super) took: Duration,
+    pub(super) duration: Duration,
     pub(super) outcome: Attempted,
 }
 
@@ -227,7 +227,7 @@ impl Worker {
                         let _ = reply.send(self.machine.retries());
                     }
                     Event::ListSteps(id, reply) => {
-                        let subject = RowSubject::Incident(id);
+                        let subject = OutboxEntrySubject::Incident(id);
                         let _ = reply.send(self.machine.waiting_steps(&subject).cloned().collect());
                     }
                 },
@@ -290,12 +290,12 @@ impl Worker {
     }
 
     /// Replies with a channel's pending entries. The requester may already be gone.
-    fn reply_pending(&self, channel: ChannelId, reply: oneshot::Sender<Vec<Waiting>>) {
-        let mut waiting: Vec<Waiting> = self
+    fn reply_pending(&self, channel: ChannelId, reply: oneshot::Sender<Vec<PendingNotification>>) {
+        let mut waiting: Vec<PendingNotification> = self
             .machine
             .waiting_for(channel)
-            .map(|(entry, in_flight)| Waiting {
-                row: OutboxEntry {
+            .map(|(entry, in_flight)| PendingNotification {
+                entry: OutboxEntry {
                     next_at: self.machine.next_attempt(entry),
                     ..entry.clone()
                 },
@@ -303,10 +303,10 @@ impl Worker {
                 in_flight,
             })
             .collect();
-        waiting.sort_by_key(|w| (!w.in_flight, w.row.next_at, w.row.id));
+        waiting.sort_by_key(|w| (!w.in_flight, w.entry.next_at, w.entry.id));
         waiting.truncate(WAITING_MAX);
         for one in &mut waiting {
-            one.subject = subject(&one.row);
+            one.subject = subject(&one.entry);
         }
         let _ = reply.send(waiting);
     }
@@ -332,17 +332,17 @@ impl Worker {
                 Finished {
                     entries: ids.into_iter().collect(),
                     at: self.shared.clock.now(),
-                    took: Duration::ZERO,
+                    duration: Duration::ZERO,
                     outcome: Attempted::failed(Failure::transient(
                         "internal error during the delivery attempt",
                     )),
                 }
             });
-            let (outcome, random) = (finished.outcome.answer.clone(), random::number());
+            let (outcome, random) = (finished.outcome.outcome.clone(), random::number());
             Some((
                 Input::Finished {
-                    row: first_id,
-                    answer: outcome,
+                    entry_id: first_id,
+                    outcome,
                     random,
                 },
                 Some(finished),
@@ -398,7 +398,7 @@ impl Worker {
     async fn decide(&mut self, inputs: Vec<(Input, Option<Finished>)>) -> anyhow::Result<Effects> {
         let (now, clock_set) = self.steps.now();
         let channels = Arc::clone(&self.shared.channels);
-        let mut ids = || channels.next_row();
+        let mut ids = || channels.next_outbox_id();
         let mut effects = Effects::default();
         // The last change to an entry wins.
         let mut changes = BTreeMap::new();
@@ -414,7 +414,11 @@ impl Worker {
                     channels.undelivered(entry).await;
                 }
             }
-            changes.extend(more.changes.drain(..).map(|change| (change.row(), change)));
+            changes.extend(
+                more.changes
+                    .drain(..)
+                    .map(|change| (change.entry_id(), change)),
+            );
             effects.then(more);
         }
         if !changes.is_empty() {
@@ -509,9 +513,13 @@ fn undelivered<'a>(change: &'a Change, finished: Option<&Finished>) -> Option<&'
         return None;
     };
     let is_undelivered = match entry.state {
-        RowState::Dead(_) => true,
-        RowState::Suppressed(_) => finished.is_some_and(|it| it.entries.contains(&entry.id)),
-        RowState::Pending | RowState::Sent(_) | RowState::Superseded(_) => false,
+        OutboxEntryState::Dead(_) => true,
+        OutboxEntryState::Suppressed(_) => {
+            finished.is_some_and(|it| it.entries.contains(&entry.id))
+        }
+        OutboxEntryState::Pending | OutboxEntryState::Sent(_) | OutboxEntryState::Superseded(_) => {
+            false
+        }
     };
     is_undelivered.then_some(entry)
 }
@@ -548,9 +556,9 @@ async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
                 );
             }
             if channel.project.is_default()
-                && !matches!(outcome.answer, DeliveryOutcome::Skipped(_))
+                && !matches!(outcome.outcome, DeliveryOutcome::Skipped(_))
             {
-                let is_unreachable = matches!(&outcome.answer, DeliveryOutcome::Failed(it) if it.kind == FailureKind::Unreachable);
+                let is_unreachable = matches!(&outcome.outcome, DeliveryOutcome::Failed(it) if it.kind == FailureKind::Unreachable);
                 shared
                     .unreachable()
                     .record(channel.id, is_unreachable, started);
@@ -562,7 +570,7 @@ async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
     Finished {
         entries: entries.iter().map(|entry| entry.id).collect(),
         at,
-        took: watch.elapsed(),
+        duration: watch.elapsed(),
         outcome,
     }
 }
@@ -579,11 +587,11 @@ fn fallback_origins(channels: &dyn Channels, entries: &[OutboxEntry]) -> Option<
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-fn log(channel: &Channel, entry: &OutboxEntry, outcome: &Attempted, took: Duration) {
-    let elapsed_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
+fn log(channel: &Channel, entry: &OutboxEntry, outcome: &Attempted, duration: Duration) {
+    let elapsed_ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let attempt = entry.attempts + 1;
     let (channel, key, event) = (&channel.name, &entry.key, &entry.event);
-    match &outcome.answer {
+    match &outcome.outcome {
         DeliveryOutcome::Delivered => {
             tracing::info!(%channel, key, event, attempt, elapsed_ms, "notification sent");
         }

@@ -12,7 +12,7 @@ fn configured() -> Configured {
         default_url: Url::parse("http://localhost:8440").unwrap(),
         smtp: None,
         smtp_hello: None,
-        smtp_authorities: Authorities::default(),
+        smtp_authorities: CaCertificates::default(),
         allow_net: None,
         private_by_default: false,
         sign_up: None,

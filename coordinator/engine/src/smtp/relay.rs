@@ -90,7 +90,7 @@ pub struct Smtp {
     relay: Relay,
     pub(crate) from: Mailbox,
     hello: Option<Hello>,
-    authorities: Authorities,
+    authorities: CaCertificates,
     /// Shared by all clones.
     pub(super) priority: Priority,
 }
@@ -101,7 +101,7 @@ pub struct Hello(String);
 
 /// Additional trusted CA certificates.
 #[derive(Clone, Debug, Default)]
-pub struct Authorities(Vec<CertificateDer<'static>>);
+pub struct CaCertificates(Vec<CertificateDer<'static>>);
 
 #[derive(Clone, Debug)]
 struct Relay {
@@ -137,7 +137,7 @@ impl Smtp {
                 relay,
                 from,
                 hello: None,
-                authorities: Authorities::default(),
+                authorities: CaCertificates::default(),
                 priority: Priority::default(),
             }),
             _ => Err(problems),
@@ -157,7 +157,7 @@ impl Smtp {
 
     /// Trusts these CAs for the SMTP server only, in addition to the system's.
     #[must_use]
-    pub fn trust(self, authorities: Authorities) -> Self {
+    pub fn trust(self, authorities: CaCertificates) -> Self {
         Self {
             authorities,
             ..self
@@ -236,7 +236,7 @@ impl Hello {
     }
 }
 
-impl Authorities {
+impl CaCertificates {
     /// Reads a PEM file.
     ///
     /// # Errors

@@ -313,7 +313,7 @@ impl Session<'_> {
             return Ok(());
         };
         let failure = error.failure(stage, &self.secrets);
-        if error.cause(stage) == Cause::Sender || failure.kind == FailureKind::Doubtful {
+        if error.cause(stage) == Cause::Sender || failure.kind == FailureKind::ConfigError {
             // An open session would delay alerts while the mailing is paused.
             self.is_broken = true;
             return Err(SendError::Server(failure));
@@ -522,11 +522,11 @@ impl StepError {
             .any(|word| word.eq_ignore_ascii_case("helo") || word.eq_ignore_ascii_case("ehlo"));
         let (kind, advice) = match code.as_str() {
             "530" | "534" | "535" | "538" => (
-                FailureKind::Doubtful,
+                FailureKind::ConfigError,
                 Some("check the username and password in the SMTP settings"),
             ),
             _ if is_about_hello => (
-                FailureKind::Doubtful,
+                FailureKind::ConfigError,
                 Some("set --smtp-hello to a hostname that the SMTP server accepts"),
             ),
             _ if error.is_permanent() => match self.cause(stage) {

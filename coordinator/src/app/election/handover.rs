@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use vigilmon_common::cluster::handover::{
     self, Arrivals, Endpoints, Isolation, IsolationTimer, Reach,
 };
-use vigilmon_common::cluster::{Identity, Listed};
+use vigilmon_common::cluster::{CoordinatorRecord, Identity};
 use vigilmon_engine::engine::Handle;
 use vigilmon_engine::notify::SendersSlot;
 
@@ -24,7 +24,7 @@ pub(super) struct Handover {
 
 pub(super) struct HandoverWatch<'a> {
     pub(super) election: &'a Election,
-    pub(super) members: &'a watch::Sender<Vec<Listed>>,
+    pub(super) members: &'a watch::Sender<Vec<CoordinatorRecord>>,
 }
 
 impl HandoverWatch<'_> {
@@ -114,7 +114,11 @@ impl HandoverWatch<'_> {
         })
     }
 
-    async fn reachable_from(&self, standbys: &[Listed], endpoints: &Endpoints) -> Vec<Endpoints> {
+    async fn reachable_from(
+        &self,
+        standbys: &[CoordinatorRecord],
+        endpoints: &Endpoints,
+    ) -> Vec<Endpoints> {
         let peers = &self.election.peers;
         join_all(
             standbys
@@ -124,7 +128,7 @@ impl HandoverWatch<'_> {
         .await
     }
 
-    fn successors(&self) -> Vec<Listed> {
+    fn successors(&self) -> Vec<CoordinatorRecord> {
         let Election {
             me,
             last_handover,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use vigilmon_common::cluster::{Identity, Listed, RENEW_EVERY};
+use vigilmon_common::cluster::{CoordinatorRecord, Identity, RENEW_EVERY};
 use vigilmon_common::id::Epoch;
 use vigilmon_common::storage::outage_protocol::{Cause, Input};
 use vigilmon_runtime::random;
@@ -151,7 +151,7 @@ impl Election {
     }
 
     /// Errors are ignored: lease renewal uses the same connection and reports them.
-    async fn announce_leading(&self, members: &watch::Sender<Vec<Listed>>) {
+    async fn announce_leading(&self, members: &watch::Sender<Vec<CoordinatorRecord>>) {
         // Reading the cluster also detects lost commits.
         if let Ok(current) = self.announce().await
             && let Ok(cluster) = self.membership.read().await

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::bail;
 use async_trait::async_trait;
 use futures_util::future::join_all;
-use vigilmon_common::cluster::{Identity, Listed};
+use vigilmon_common::cluster::{CoordinatorRecord, Identity};
 use vigilmon_store::postgres::Session;
 
 use crate::forward::Peers;
@@ -18,7 +18,7 @@ pub(super) struct Members {
 
 #[async_trait]
 impl Coordinators for Members {
-    async fn list(&self) -> anyhow::Result<Vec<Listed>> {
+    async fn list(&self) -> anyhow::Result<Vec<CoordinatorRecord>> {
         Ok(self.session.members().await?)
     }
 

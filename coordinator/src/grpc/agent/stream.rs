@@ -17,7 +17,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tonic::{Status, Streaming};
 use vigilmon_api::api::access::agent::{
-    AgentAccess, AgentTokenRecord, Arrival, CommandError, SESSION_QUEUE, ToAgent,
+    AgentAccess, AgentTokenRecord, CommandError, ConnectingAgent, SESSION_QUEUE, ToAgent,
 };
 use vigilmon_common::fleet::skew::Reading;
 use vigilmon_common::id::{AgentId, SessionId};
@@ -146,7 +146,7 @@ impl Session {
         let clock = service.access.clock();
         let steps = ClockSteps::new(Arc::clone(clock));
         let (at, bytes) = random::for_id(clock.now());
-        let arrival = Arrival {
+        let arrival = ConnectingAgent {
             token: token.id,
             name: hello.name.clone(),
             region: hello.region.clone(),
@@ -171,7 +171,7 @@ impl Session {
         };
         let assignment = assignment.map_err(|failure| match failure {
             // The agent or its token was revoked. Agents log only the message, not the hint.
-            CommandError::Refused { message, hint } => {
+            CommandError::Rejected { message, hint } => {
                 error::denied(format!("{message}; {hint}"), "")
             }
             other => error::status(other),
@@ -274,7 +274,7 @@ impl Session {
             Event::Message(Ok(Some(wire))) => {
                 let message = agent_message_from_wire(wire, self.agent, now);
                 let message = message.map_err(|invalid| malformed(&invalid))?;
-                if let AgentMessage::Pulse(keepalive) = &message {
+                if let AgentMessage::Keepalive(keepalive) = &message {
                     let reading = Reading::of(keepalive, now);
                     self.access.record_agent_clock(self.agent, reading);
                 }
@@ -295,7 +295,7 @@ impl Session {
             }
             Event::ValidatorRequest(request) => {
                 // The backfill may have ended.
-                let _ = request.send(self.end.judge().clone());
+                let _ = request.send(self.end.validator().clone());
                 return Ok(ControlFlow::Continue(()));
             }
             Event::Stop => self.drain(),
@@ -312,7 +312,7 @@ impl Session {
         match to_agent {
             ToAgent::Delta(delta) => Input::Delta(delta),
             ToAgent::CheckNow(request) => Input::CheckNow(request),
-            ToAgent::AskSummary(monitors) => Input::AskSummary(monitors),
+            ToAgent::RequestSummary(monitors) => Input::RequestSummary(monitors),
             ToAgent::Close(CloseReason::Drain) => self.drain(),
             ToAgent::Close(cause) => Input::Leave(cause),
         }
@@ -356,13 +356,19 @@ impl Session {
                     let submitted = access.report_address(self.agent, report).await;
                     submitted.map_err(error::status)?;
                 }
-                Effect::Rejected(rejects) => access.agent_said(self.agent, None, Some(rejects)),
-                Effect::Health(health) => access.agent_said(self.agent, Some(health), None),
+                Effect::Rejected(rejects) => {
+                    access.record_agent_status(self.agent, None, Some(rejects))
+                }
+                Effect::Health(health) => {
+                    access.record_agent_status(self.agent, Some(health), None)
+                }
                 Effect::Gap(gap) => {
                     let now = self.clock().monotonic();
                     self.gap_log.log(self.agent, &gap, now);
                 }
-                Effect::Answer { nonce, answer } => access.answer(nonce, answer.map(|r| *r)),
+                Effect::CheckResponse { nonce, response } => {
+                    access.deliver_result(nonce, response.map(|r| *r))
+                }
                 Effect::WantSnapshot => {
                     let (access, agent) = (access.clone(), self.agent);
                     let fetch = async move { access.snapshot(agent).await };
@@ -391,12 +397,12 @@ impl GapLog {
     fn log(&mut self, agent: AgentId, gap: &Gap, now: Duration) {
         if self.warning_due(now) {
             tracing::warn!(
-                %agent, monitor = %gap.monitor, reason = gap.why.as_str(),
+                %agent, monitor = %gap.monitor, reason = gap.reason.as_str(),
                 from = %gap.from, to = %gap.to, count = gap.count, "scheduled checks have no result"
             );
         } else {
             tracing::debug!(
-                %agent, monitor = %gap.monitor, reason = gap.why.as_str(),
+                %agent, monitor = %gap.monitor, reason = gap.reason.as_str(),
                 from = %gap.from, to = %gap.to, count = gap.count, "scheduled checks have no result"
             );
         }

@@ -9,7 +9,9 @@ use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{Actor, NewApiToken};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel_service_client::ChannelServiceClient;
-use vigilmon_store::{DeliveryRecord, DeliveryResult, HistoryRecord, KeptMessage, PendingId, Role};
+use vigilmon_store::{
+    DeliveryRecord, DeliveryResult, HistoryRecord, PendingId, Role, StoredMessage,
+};
 
 use super::fixture::Fixture;
 
@@ -29,7 +31,7 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
     created.await.unwrap();
     let channel = fixture.engine.directory().read().channel("ops").unwrap().id;
     let record = |outbox_entry, attempt, result| DeliveryRecord {
-        row: outbox_entry,
+        entry_id: outbox_entry,
         key: format!("msg_{outbox_entry}"),
         channel,
         incident: None,
@@ -37,13 +39,13 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
         attempt,
         // All records share a timestamp, so pagination must use the outbox entry and attempt.
         at: Time::from_millis(1_772_359_323_004),
-        took: Duration::from_millis(5),
+        duration: Duration::from_millis(5),
         result,
         detail: "answered 503".to_owned(),
         subject: "TEST".to_owned(),
         receiver: None,
-        refusals: Vec::new(),
-        message: (result == DeliveryResult::Dead && outbox_entry == 2).then(|| KeptMessage {
+        rejected_recipients: Vec::new(),
+        message: (result == DeliveryResult::Dead && outbox_entry == 2).then(|| StoredMessage {
             seq: 1,
             copy_of: None,
             body: "{}".to_owned(),
@@ -117,7 +119,7 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
         ("msg_2", false),
         "the fixture has no delivery worker"
     );
-    let entries = fixture.engine.stores().state.load().await.unwrap().rows;
+    let entries = fixture.engine.stores().state.load().await.unwrap().outbox;
     let outbox_entry = &entries[&again.id.parse::<u64>().unwrap()];
     assert_eq!(
         (

@@ -31,7 +31,7 @@ use vigilmon_common::time::Time;
 use vigilmon_engine::channels::Checker;
 use vigilmon_engine::engine;
 use vigilmon_engine::engine::{
-    Actor, Arrival, Handle, NewApiToken, NoopNotifier, SESSION_QUEUE, ToAgent,
+    Actor, ConnectingAgent, Handle, NewApiToken, NoopNotifier, SESSION_QUEUE, ToAgent,
 };
 use vigilmon_engine::metrics::Metrics;
 use vigilmon_engine::smtp::Smtp;
@@ -42,7 +42,7 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store::memory;
 use vigilmon_store::secret::SecretKey;
 
-use crate::grpc::{Api, Surroundings, router, serve};
+use crate::grpc::{Api, ServerInfo, router, serve};
 
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -87,7 +87,7 @@ impl Fixture {
             public_url: "http://127.0.0.1:8440/".into(),
             key: key(),
             channels: Arc::new(checker()),
-            surroundings: Surroundings::default(),
+            server_info: ServerInfo::default(),
             stop: tasks.stop_token(),
             web_sessions: WebSessions::default(),
             demo: None,
@@ -152,7 +152,7 @@ impl Fixture {
             .create_agent_token(actor, region.clone(), String::new(), None)
             .await;
         let (token, _) = created.unwrap();
-        let arrival = Arrival {
+        let arrival = ConnectingAgent {
             token: token.id,
             name: Name::parse(&format!("{region}-1")).unwrap(),
             region: region.clone(),
@@ -217,9 +217,9 @@ impl FakeAgent {
             monitor,
             agent: self.id,
             run: Run::Slot(started),
-            meaning: check_hash,
+            check_hash,
             started,
-            took: Duration::from_millis(20),
+            duration: Duration::from_millis(20),
             lateness: Duration::ZERO,
             outcome,
             phases: Phases::default(),

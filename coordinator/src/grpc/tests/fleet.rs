@@ -7,7 +7,7 @@ use tonic::Code;
 use vigilmon_common::id::{BootId, SessionId};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::session::messages::Health;
-use vigilmon_engine::engine::{Actor, Arrival, SESSION_QUEUE};
+use vigilmon_engine::engine::{Actor, ConnectingAgent, SESSION_QUEUE};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
@@ -144,7 +144,9 @@ async fn reported_lateness_is_the_maximum_of_connected_agents() {
             lateness_max: Duration::from_secs(secs),
             ..Health::default()
         };
-        fixture.engine.agent_said(agent.id, Some(health), None);
+        fixture
+            .engine
+            .record_agent_status(agent.id, Some(health), None);
     }
     let shown = async || {
         let text = fixture.engine.render_metrics().await.unwrap();
@@ -154,7 +156,7 @@ async fn reported_lateness_is_the_maximum_of_connected_agents() {
     };
     assert_eq!(shown().await.as_deref(), Some("3.0"));
     east.disconnect().await;
-    assert!(fixture.engine.answers().await);
+    assert!(fixture.engine.is_responsive().await);
     assert_eq!(shown().await.as_deref(), Some("1.0"));
     fixture.stop().await;
 }
@@ -174,7 +176,7 @@ async fn doctor_warns_before_and_after_an_agent_token_expires() {
         created.await.unwrap().0
     };
     let (token, _unused) = (create().await, create().await);
-    let arrival = Arrival {
+    let arrival = ConnectingAgent {
         token: token.id,
         name: Name::parse("rack-7").unwrap(),
         region: region.clone(),

@@ -32,7 +32,7 @@ async fn start_outage_with(
     let mut monitors = MonitorServiceClient::new(fixture.authorized());
     monitors.create_monitor(create("api", spec)).await.unwrap();
     let monitor = fixture.engine.monitor("api").unwrap();
-    let check_hash = monitor.spec.meaning();
+    let check_hash = monitor.spec.check_hash();
     let now = fixture.engine.clock().now();
     let at = |secs| now - Duration::from_secs(secs);
     let up = agent.result(monitor.id, check_hash, at(9), Outcome::Up);
@@ -73,7 +73,7 @@ async fn the_evidence_includes_the_capability_that_a_region_lacked() {
         http.connect_to = "1.1.1.1:8443".to_owned();
     }
     let (_agent, _, id) = start_outage_with(&fixture, spec).await;
-    let because = async || {
+    let no_vote_reason = async || {
         let explain = v1::ExplainIncidentRequest {
             r#ref: id.clone(),
             ..Default::default()
@@ -85,14 +85,14 @@ async fn the_evidence_includes_the_capability_that_a_region_lacked() {
         assert_eq!(regions[0].region, "eu-west");
         regions[0].because.clone()
     };
-    let original = because().await;
+    let original = no_vote_reason().await;
     assert!(
         original.contains("too old to support http.connect_to"),
         "{original}"
     );
     // Later changes do not alter the recorded evidence.
     let _newer = fixture.agent("eu-west").await;
-    assert_eq!(because().await, original);
+    assert_eq!(no_vote_reason().await, original);
     fixture.stop().await;
 }
 

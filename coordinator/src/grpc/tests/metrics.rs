@@ -7,7 +7,7 @@ use super::fixture::Fixture;
 
 /// The connected, lost and revoked agents of the region `eu`.
 async fn agents(fixture: &Fixture) -> [i64; 3] {
-    assert!(fixture.engine.answers().await);
+    assert!(fixture.engine.is_responsive().await);
     let text = fixture.engine.render_metrics().await.unwrap();
     ["connected", "lost", "revoked"].map(|state| {
         let series = format!("vigilmon_region_agents{{region=\"eu\",state=\"{state}\"}} ");

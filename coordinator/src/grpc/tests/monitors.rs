@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tonic::Code;
 use tonic_types::StatusExt;
-use vigilmon_common::session::assignment::{Reject, RejectWhy};
+use vigilmon_common::session::assignment::{MonitorRejectionReason, Reject};
 use vigilmon_engine::engine::{Actor, NewApiToken};
 use vigilmon_proto::convert::duration;
 use vigilmon_proto::v1;
@@ -343,7 +343,7 @@ async fn an_on_demand_check_returns_one_result_per_region() {
     assert_eq!(first.reason.unwrap().code, "region_lost");
     let check_request = agent.next_check_request().await;
     assert!(
-        check_request.answer,
+        check_request.returns_results,
         "an on-demand check does not count as a vote"
     );
     let now = fixture.engine.clock().now();
@@ -353,7 +353,7 @@ async fn an_on_demand_check_returns_one_result_per_region() {
         now,
         down(),
     );
-    fixture.engine.answer(check_request.nonce, Ok(seen));
+    fixture.engine.deliver_result(check_request.nonce, Ok(seen));
     let second = results.message().await.unwrap().unwrap();
     assert_eq!(
         (second.region.as_str(), second.agent.as_str()),
@@ -449,12 +449,12 @@ async fn a_region_that_denies_the_target_reports_the_reason_instead_of_voting() 
     let created = monitors.create_monitor(request).await.unwrap().into_inner();
     let reject = Reject {
         monitor: created.id.parse().unwrap(),
-        why: RejectWhy::AddressDenied,
+        reason: MonitorRejectionReason::AddressDenied,
         text: "10.0.0.1 is a private address; start the agents with --allow-net".to_owned(),
     };
     fixture
         .engine
-        .agent_said(agent.id, None, Some(vec![reject]));
+        .record_agent_status(agent.id, None, Some(vec![reject]));
     let request = v1::GetStateRequest {
         project: String::new(),
         r#ref: "inner".to_owned(),

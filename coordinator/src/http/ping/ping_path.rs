@@ -16,7 +16,9 @@
 use std::borrow::Cow;
 
 use percent_encoding::percent_decode_str;
-use vigilmon_common::heartbeat::{GENERATED_TOKEN_LEN, Signal, is_pasted, is_ping_token, is_uuid};
+use vigilmon_common::heartbeat::{
+    GENERATED_TOKEN_LEN, Signal, is_paste_artifact, is_ping_token, is_uuid,
+};
 use vigilmon_common::name::composed;
 
 /// The prefix of project ping keys.
@@ -137,8 +139,8 @@ impl Suffix {
 /// Percent-decodes a segment, trims paste artifacts and normalizes Unicode.
 fn clean(part: &str) -> Cow<'_, str> {
     match percent_decode_str(part).decode_utf8_lossy() {
-        Cow::Borrowed(part) => composed(part.trim_matches(is_pasted)),
-        Cow::Owned(part) => Cow::Owned(composed(part.trim_matches(is_pasted)).into_owned()),
+        Cow::Borrowed(part) => composed(part.trim_matches(is_paste_artifact)),
+        Cow::Owned(part) => Cow::Owned(composed(part.trim_matches(is_paste_artifact)).into_owned()),
     }
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hyper::body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, sleep_until};
-use vigilmon_runtime::clock::by_timers;
+use vigilmon_runtime::clock::tokio_now;
 
 /// The time of a connection's last request start, response frame or response end.
 #[derive(Clone)]
@@ -25,7 +25,7 @@ struct Inner {
 impl Activity {
     pub(super) fn new() -> Self {
         Self(Arc::new(Inner {
-            accepted: by_timers(),
+            accepted: tokio_now(),
             last: AtomicU64::new(0),
         }))
     }
@@ -49,7 +49,7 @@ impl Activity {
         loop {
             let last = Duration::from_millis(self.0.last.load(Ordering::Relaxed));
             let until = self.0.accepted + last + duration;
-            if until <= by_timers() {
+            if until <= tokio_now() {
                 return;
             }
             sleep_until(until).await;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use prometheus_client::metrics::counter::Counter;
 use tokio::time::{Instant, Sleep, sleep_until};
-use vigilmon_runtime::clock::by_timers;
+use vigilmon_runtime::clock::tokio_now;
 
 use super::BODY_TIMEOUT;
 
@@ -27,7 +27,7 @@ impl BodyDeadline {
     pub(super) fn new(inner: Incoming, timeouts: Counter) -> Self {
         Self {
             inner,
-            until: by_timers() + BODY_TIMEOUT,
+            until: tokio_now() + BODY_TIMEOUT,
             timer: None,
             timeouts,
         }
@@ -47,7 +47,7 @@ impl Body for BodyDeadline {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, io::Error>>> {
-        if by_timers() >= self.until {
+        if tokio_now() >= self.until {
             return self.cut_off();
         }
         if let Poll::Ready(frame) = Pin::new(&mut self.inner).poll_frame(context) {

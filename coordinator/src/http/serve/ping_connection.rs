@@ -18,7 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
 use tokio::time::{Instant, Sleep, sleep_until};
 use vigilmon_engine::metrics::HttpMetrics;
-use vigilmon_runtime::clock::by_timers;
+use vigilmon_runtime::clock::tokio_now;
 
 use super::activity::Activity;
 use super::{HEADER_TIMEOUT, IDLE_MAX};
@@ -99,7 +99,7 @@ impl<S> PingConnection<S> {
                     &self.counters.late,
                 ),
             };
-            if until <= by_timers() {
+            if until <= tokio_now() {
                 counter.inc();
                 return Poll::Ready(io::ErrorKind::TimedOut.into());
             }
@@ -127,7 +127,7 @@ impl<S> PingConnection<S> {
         context: &mut Context<'_>,
     ) -> Poll<io::Result<usize>> {
         if matches!(result, Poll::Ready(Ok(1..))) {
-            self.last = by_timers();
+            self.last = tokio_now();
         }
         self.with_timeout(result, context)
     }
@@ -144,7 +144,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for PingConnection<S> {
             return self.poll_timeout(context).map(Err);
         };
         if into.filled().len() > before {
-            self.last = by_timers();
+            self.last = tokio_now();
         }
         let ended = read.is_err() || (into.filled().len() == before && into.remaining() > 0);
         if ended && self.active_pings.is_any() {

@@ -9,7 +9,7 @@ use axum::routing::{get, post};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
-use vigilmon_runtime::clock::by_timers;
+use vigilmon_runtime::clock::tokio_now;
 use vigilmon_web::hosts::Peer;
 
 use super::*;
@@ -87,7 +87,7 @@ async fn read_response(stream: &mut TcpStream) -> String {
 /// Sends `prefix`, then only acknowledges HTTP/2 pings. Returns the time until the server closes
 /// the connection.
 async fn idle_lifetime(mut stream: TcpStream, prefix: &[&[u8]]) -> Duration {
-    let since = by_timers();
+    let since = tokio_now();
     stream.write_all(&prefix.concat()).await.unwrap();
     let mut head = [0; 9];
     while stream.read_exact(&mut head).await.is_ok() {
@@ -133,7 +133,7 @@ async fn a_connection_without_request_headers_times_out() {
 /// Sends `prefix`, then one byte at intervals. Returns the time until the server closes the
 /// connection, and the response.
 async fn trickling_lifetime(mut stream: TcpStream, prefix: &str) -> (Duration, String) {
-    let since = by_timers();
+    let since = tokio_now();
     stream.write_all(prefix.as_bytes()).await.unwrap();
     let (mut reader, mut writer) = stream.split();
     let trickle = async {

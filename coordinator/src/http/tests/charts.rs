@@ -12,7 +12,7 @@ use vigilmon_api::api::access::feed::FeedAccess;
 use vigilmon_api::api::access::session::SessionAccess;
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{
-    Author, Incident, IncidentLog, MonitorFacts, Resolution, Scope, Subject,
+    Author, Incident, IncidentLog, MonitorDetails, Resolution, Scope, Subject,
 };
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
 use vigilmon_common::monitor::{Monitor, Severity};
@@ -101,7 +101,7 @@ impl Dashboard {
 
     /// Stores a result for every 30 seconds of the period, and summarizes the completed hours.
     async fn store_results(&self, from: Time, length: Duration, outcome: Outcome) {
-        let (id, check_hash) = (self.monitor.id, self.monitor.spec.meaning());
+        let (id, check_hash) = (self.monitor.id, self.monitor.spec.check_hash());
         let times = std::iter::successors(Some(from), |at| Some(*at + MINUTE / 2));
         let results = times
             .take_while(|at| *at < from + length)
@@ -111,17 +111,17 @@ impl Dashboard {
             });
         let (history, now) = (&self.fixture.engine.stores().history, self.clock.now());
         let number = history
-            .append_back_filled(&Vec::from_iter(results))
+            .append_backfilled(&Vec::from_iter(results))
             .await
             .unwrap();
-        history.seal(number, now).await.unwrap();
-        while history.summarise(now).await.unwrap() {}
+        history.compact_results(number, now).await.unwrap();
+        while history.summarize(now).await.unwrap() {}
     }
 
     /// Archives an incident, and returns the path of its page.
     async fn archive_incident(&self, number: u128, started: Time, length: Duration) -> String {
         let id = IncidentId::from_bytes(number.to_be_bytes());
-        let subject = Subject::Monitor(MonitorFacts {
+        let subject = Subject::Monitor(MonitorDetails {
             id: self.monitor.id,
             name: "api".to_owned(),
             kind: "http".to_owned(),
@@ -153,7 +153,7 @@ impl Dashboard {
 
     /// Reports this outcome once per second, until `found` has a value.
     async fn report_until<T>(&self, outcome: Outcome, found: impl Fn() -> Option<T>) -> T {
-        let (id, check_hash) = (self.monitor.id, self.monitor.spec.meaning());
+        let (id, check_hash) = (self.monitor.id, self.monitor.spec.check_hash());
         let report = async {
             loop {
                 self.clock.skip(Duration::from_secs(1));

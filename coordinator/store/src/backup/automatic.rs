@@ -250,7 +250,7 @@ impl AutoBackups {
     fn dated(&self) -> impl Iterator<Item = (Time, PathBuf)> {
         let names = DAILY.into_iter().chain([UPGRADE]);
         let paths = names.map(|name| self.directory.join(name));
-        paths.filter_map(|path| Some((made_at(&path)?, path)))
+        paths.filter_map(|path| Some((created_at(&path)?, path)))
     }
 
     /// Deletes the oldest daily files that do not fit on the disk. `written` always stays: after a
@@ -260,7 +260,7 @@ impl AutoBackups {
         let kept = daily_backups_kept(written.metadata()?.len(), total);
         let mut others = Vec::from(DAILY.map(|name| self.directory.join(name)));
         others.retain(|path| path != written && path.exists());
-        others.sort_by_cached_key(|path| Reverse(made_at(path)));
+        others.sort_by_cached_key(|path| Reverse(created_at(path)));
         for path in others.iter().skip(kept - 1) {
             if let Err(error) = fs::remove_file(path) {
                 tracing::warn!(file = %path.display(), %error, "cannot delete an older daily backup");
@@ -283,7 +283,7 @@ impl AutoBackups {
     }
 }
 
-fn made_at(path: &Path) -> Option<Time> {
+fn created_at(path: &Path) -> Option<Time> {
     Reader::peek(path).map(|head| Time::from_millis(head.made_ms))
 }
 

@@ -4,11 +4,11 @@
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::identity;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Marked};
+use vigilmon_common::uptime::{MarkState, UptimeMark};
 
 use crate::history::{hour_of_day, index_time};
 pub(super) use crate::tables::END;
-use crate::{DeliveryPlace, HistoryNo, PendingId};
+use crate::{DeliveryCursor, HistoryNo, PendingId};
 
 /// The length of a shard and a monitor ID.
 pub(super) const MONITOR_BYTES: usize = 17;
@@ -154,10 +154,10 @@ pub(super) fn deliveries(channel: ChannelId, at: Time) -> Vec<u8> {
     Key::new().bytes(channel.as_bytes()).time(at).done()
 }
 
-pub(super) fn delivery(channel: ChannelId, position: DeliveryPlace) -> Vec<u8> {
+pub(super) fn delivery(channel: ChannelId, position: DeliveryCursor) -> Vec<u8> {
     let prefix = Key::new().bytes(&deliveries(channel, position.at));
     let attempt = position.attempt.to_be_bytes();
-    prefix.number(position.row).bytes(&attempt).done()
+    prefix.number(position.entry_id).bytes(&attempt).done()
 }
 
 pub(super) fn span(monitor: MonitorId, from: Time, agent: AgentId) -> Vec<u8> {
@@ -213,12 +213,12 @@ pub(super) fn marks(time: Time) -> Vec<u8> {
     Key::new().time(time).done()
 }
 
-pub(super) fn mark(mark: &Mark) -> Vec<u8> {
+pub(super) fn mark(mark: &UptimeMark) -> Vec<u8> {
     let key = Key::new().time(index_time(mark));
-    match mark.what {
-        Marked::Running => key.bytes(&[0]),
-        Marked::Unjudged(monitor) => key.bytes(&[1]).bytes(monitor.as_bytes()),
-        Marked::Down(monitor, incident) => {
+    match mark.state {
+        MarkState::Running => key.bytes(&[0]),
+        MarkState::Unevaluated(monitor) => key.bytes(&[1]).bytes(monitor.as_bytes()),
+        MarkState::Down(monitor, incident) => {
             let prefix = key.bytes(&[2]).bytes(monitor.as_bytes());
             prefix.bytes(incident.as_bytes())
         }

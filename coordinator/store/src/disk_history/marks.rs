@@ -8,7 +8,7 @@ use std::ops::ControlFlow::{Break, Continue};
 
 use vigilmon_common::incident::Incident;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Marked, RUNNING_MAX, outages};
+use vigilmon_common::uptime::{MarkState, RUNNING_MAX, UptimeMark, outages};
 
 use super::key;
 use super::read::unreadable;
@@ -20,10 +20,10 @@ use crate::tables::{Put, Table, Tables};
 /// The maximum number of marks deleted in one write.
 const DROP_MAX: usize = 1000;
 
-pub(super) fn puts(mark: &Mark) -> Vec<Put> {
+pub(super) fn puts(mark: &UptimeMark) -> Vec<Put> {
     let mut puts = Vec::new();
-    if let (Marked::Unjudged(_), Some(to)) = (mark.what, mark.to) {
-        let ongoing = Mark { to: None, ..*mark };
+    if let (MarkState::Unevaluated(_), Some(to)) = (mark.state, mark.to) {
+        let ongoing = UptimeMark { to: None, ..*mark };
         puts.push((Table::Marks, key::mark(&ongoing), None));
         if to <= mark.from {
             return puts;
@@ -59,11 +59,11 @@ pub(super) fn backfill(tables: &dyn Tables) -> Result<(), Cause> {
 }
 
 /// Returns all marks that did not end before `time`.
-pub(super) fn since(tables: &dyn Tables, time: Time) -> Result<Vec<Mark>, Cause> {
+pub(super) fn since(tables: &dyn Tables, time: Time) -> Result<Vec<UptimeMark>, Cause> {
     let mut found = Vec::new();
     let from = key::marks(time - RUNNING_MAX);
     tables.scan(Table::Marks, (&from, key::END), false, |_, value| {
-        found.push(record::decode(value).map_err(unreadable(Mark::NAME))?);
+        found.push(record::decode(value).map_err(unreadable(UptimeMark::NAME))?);
         Ok(Continue(()))
     })?;
     Ok(found)

@@ -11,16 +11,16 @@ use std::time::Duration;
 use vigilmon_common::response_times::HOUR;
 use vigilmon_common::time::Time;
 
+use super::compaction::encode_block;
 use super::key::{self, Key, MONITOR_BYTES};
 use super::read::unreadable;
-use super::seal::encode_block;
 use crate::Entry;
 use crate::error::Cause;
 use crate::history::day_of;
 use crate::record::results;
 use crate::tables::{Table, Tables};
 
-/// The time after the end of an hour by which its results are normally sealed: `SEAL_AGE`, the
+/// The time after the end of an hour by which its results are normally sealed: `COMPACTION_AGE`, the
 /// interval between two compactions, and a margin.
 const MERGE_AGE: Duration = Duration::from_mins(14);
 /// The size limit for the input of one merged block. Only very short intervals and long outages reach it.

@@ -9,13 +9,13 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Span;
 
 use super::log_index::LogIndex;
-use super::{blocks, key, seal};
+use super::{blocks, compaction, key};
 use crate::error::Cause;
 use crate::history::deduplicate;
 use crate::record::{Invalid, Stored, incident_filter, results};
 use crate::tables::{Table, Tables};
 use crate::{
-    AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, HistoryNo, IncidentQuery,
+    AssignmentSpan, AuditEntry, Chunk, DeliveryCursor, DeliveryRecord, HistoryNo, IncidentQuery,
     PendingId, RegionResult, ResultQuery, record,
 };
 
@@ -29,7 +29,7 @@ pub(super) fn replay(
     after: HistoryNo,
     limit: usize,
 ) -> Result<Vec<Chunk>, Cause> {
-    let from = key::chunk_after(after.max(seal::sealed(tables)?));
+    let from = key::chunk_after(after.max(compaction::last_compacted(tables)?));
     let mut chunks = Vec::new();
     tables.scan(Table::Log, (&from, key::END), false, |key, value| {
         if chunks.len() == limit {
@@ -203,7 +203,7 @@ pub(super) fn audit(
 pub(super) fn deliveries(
     tables: &dyn Tables,
     channel: ChannelId,
-    before: DeliveryPlace,
+    before: DeliveryCursor,
     limit: usize,
 ) -> Result<Vec<DeliveryRecord>, Cause> {
     let first = key::deliveries(channel, Time::from_millis(i64::MIN));

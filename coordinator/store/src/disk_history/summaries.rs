@@ -10,13 +10,13 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow::{Break, Continue};
 
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Timing, summarise};
+use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Timing, summarize};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Span;
 
 use super::log_index::LogIndex;
 use super::read::unreadable;
-use super::{blocks, key, seal};
+use super::{blocks, compaction, key};
 use crate::error::Cause;
 use crate::history::{day_of, is_due, month_of, start_of_day};
 use crate::record::{results, summaries};
@@ -99,10 +99,10 @@ impl Step {
             return Ok(());
         }
         let mut found = Vec::new();
-        sealed(tables, monitor, hour, &mut found)?;
+        compacted(tables, monitor, hour, &mut found)?;
         self.results += found.len();
         let mut points = Points::new();
-        summarise(found, HOUR, &mut points);
+        summarize(found, HOUR, &mut points);
         if !points.is_empty() {
             let regions = points.iter();
             let regions = regions.map(|((region, _), summary)| (region, summary));
@@ -180,7 +180,7 @@ fn parse_marker(marker: &[u8]) -> Result<(Time, Option<MonitorId>), Cause> {
 }
 
 /// Adds a monitor's sealed results of an hour.
-fn sealed(
+fn compacted(
     tables: &dyn Tables,
     monitor: MonitorId,
     hour: Time,
@@ -205,16 +205,16 @@ pub(super) fn response_times(
     span: SteppedSpan,
 ) -> Result<Points, Cause> {
     let mut points = Points::new();
-    summarised(tables, monitor, span, &mut points)?;
+    summarized(tables, monitor, span, &mut points)?;
     // Read the log first, so that concurrent sealing causes a duplicate, not a gap.
     let mut logged = logged(tables, index, monitor, span)?;
     let mut hour = span.results_from.floor(HOUR);
     while hour < span.to {
         // Hour by hour, so that a day of checks every second need not be in memory.
         let mut found = logged.remove(&hour).unwrap_or_default();
-        sealed(tables, monitor, hour, &mut found)?;
+        compacted(tables, monitor, hour, &mut found)?;
         found.retain(|one| (span.results_from..span.to).contains(&one.started));
-        summarise(found, span.step, &mut points);
+        summarize(found, span.step, &mut points);
         hour = hour + HOUR;
     }
     Ok(points)
@@ -243,7 +243,7 @@ fn logged(
     Ok(by_hour)
 }
 
-fn summarised(
+fn summarized(
     tables: &dyn Tables,
     monitor: MonitorId,
     span: SteppedSpan,
@@ -290,8 +290,8 @@ pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause>
         Ok(Break(()))
     })?;
     // Results in the log get their markers only when they are sealed.
-    let unsealed = key::chunk_after(seal::sealed(tables)?);
-    tables.scan(Table::Log, (&unsealed, key::END), false, |_, value| {
+    let uncompacted = key::chunk_after(compaction::last_compacted(tables)?);
+    tables.scan(Table::Log, (&uncompacted, key::END), false, |_, value| {
         let head = results::Header::read(value).map_err(unreadable("result group"))?;
         kept = kept.min(day_of(head.earliest));
         Ok(Continue(()))
@@ -351,7 +351,7 @@ mod tests {
         let log = (Table::Log, no, Some(results::encode(group.iter())));
         tables.write(vec![log], false).unwrap();
         let now = DAY_START + HOUR * 24 * 3;
-        seal::seal(tables, HistoryNo(1), now).unwrap();
+        compaction::compact(tables, HistoryNo(1), now).unwrap();
         let mut existing = Vec::new();
         let all = (&[][..], key::END);
         let marker = |key: &[u8], _: &[u8]| {

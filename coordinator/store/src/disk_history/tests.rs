@@ -115,7 +115,7 @@ impl Faulty {
     }
 
     fn compact(&self, now: Time) -> Result<(), Cause> {
-        seal::seal(self, newest(self)?, now)?;
+        compaction::compact(self, newest(self)?, now)?;
         merge::finished_hours(self, now)?;
         while summaries::step(self, now)? {}
         Ok(())
@@ -167,7 +167,7 @@ fn group(monitors: u64, minute: u32) -> Vec<RegionResult> {
         let random = identity::h(format!("{n} {minute}").as_bytes());
         let mut one = samples::up(n / 3, n % 3, DAY_START + MINUTE * minute);
         let phase = |shift: u32| Some(Duration::from_micros((random >> shift) % 200_000));
-        one.result.took = phase(0).unwrap();
+        one.result.duration = phase(0).unwrap();
         one.result.phases.connect = phase(20);
         one.result.phases.first_byte = phase(40);
         one
@@ -306,7 +306,7 @@ fn trimming_drops_sealed_files_and_readers_skip_the_rest() {
             tables.tables.flush(Table::Log);
         }
     }
-    seal::seal(&tables, HistoryNo(5), DAY_START + HOUR).unwrap();
+    compaction::compact(&tables, HistoryNo(5), DAY_START + HOUR).unwrap();
     let left = tables.entries(Table::Log).into_iter();
     let left: Vec<_> = left.filter_map(|(key, _)| key::chunk_no(&key)).collect();
     assert_eq!(left, [HistoryNo(3), HistoryNo(6)]);

@@ -52,7 +52,7 @@ pub enum DatabaseError {
     Timeout,
     /// A problem that an operator must fix, as described in the message.
     #[error("the database cannot be used: {0}")]
-    Refused(String),
+    Rejected(String),
     /// A statement failed, with this SQLSTATE.
     #[error("database error: {text} ({code})")]
     Statement { code: String, text: String },
@@ -208,7 +208,7 @@ impl Open {
                 Some(Ok(AsyncMessage::Notice(notice)))
                     if notice.file() == Some("syncrep.c") && notice.detail().is_some() =>
                 {
-                    return Err(DatabaseError::Refused(format!(
+                    return Err(DatabaseError::Rejected(format!(
                         "{}; check the database's synchronous standby",
                         notice.message()
                     )));
@@ -327,7 +327,7 @@ impl Database {
             return Ok(());
         }
         let servers: Vec<String> = servers.into_values().collect();
-        Err(DatabaseError::Refused(format!(
+        Err(DatabaseError::Rejected(format!(
             "more than one server accepts writes ({}), which could result in two leaders; stop \
              the former primary, or rebuild it as a replica",
             servers.join(", ")
@@ -376,13 +376,13 @@ impl Database {
             }
             let version = row.int("version");
             if version < VERSION_MIN {
-                return Err(DatabaseError::Refused(format!(
+                return Err(DatabaseError::Rejected(format!(
                     "it is PostgreSQL {version}; use {VERSION_MIN} or newer"
                 )));
             }
             if row.flag("unsynced") {
                 let [role, _] = url.sql_names();
-                return Err(DatabaseError::Refused(format!(
+                return Err(DatabaseError::Rejected(format!(
                     "synchronous_commit is off, so a crash could lose acknowledged writes; run: \
                      ALTER ROLE {role} SET synchronous_commit = on;"
                 )));
@@ -492,7 +492,7 @@ fn classify(error: &Error, url: &DatabaseUrl) -> DatabaseError {
             };
         }
     };
-    DatabaseError::Refused(format!("{text}; {remedy}"))
+    DatabaseError::Rejected(format!("{text}; {remedy}"))
 }
 
 /// Classifies client-side errors, which the library distinguishes only by their messages.
@@ -523,7 +523,7 @@ fn classify_local(error: &Error) -> DatabaseError {
         }
         _ => return unavailable(text),
     };
-    DatabaseError::Refused(format!("{text}; {remedy}"))
+    DatabaseError::Rejected(format!("{text}; {remedy}"))
 }
 
 #[cfg(test)]

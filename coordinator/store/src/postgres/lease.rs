@@ -6,7 +6,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use vigilmon_common::cluster::{Hold, Moment};
+use vigilmon_common::cluster::{ClockReading, Hold};
 use vigilmon_common::id::Epoch;
 use vigilmon_runtime::clock::SharedClock;
 
@@ -25,15 +25,15 @@ pub struct Lease {
     error: Mutex<Option<String>>,
 }
 
-pub(super) fn moment(clock: &SharedClock) -> Moment {
-    Moment {
+pub(super) fn moment(clock: &SharedClock) -> ClockReading {
+    ClockReading {
         wall: clock.now(),
         monotonic: clock.monotonic(),
     }
 }
 
 impl Lease {
-    pub fn new(term: i64, epoch: Option<Epoch>, sent: Moment, clock: SharedClock) -> Self {
+    pub fn new(term: i64, epoch: Option<Epoch>, sent: ClockReading, clock: SharedClock) -> Self {
         Self {
             term,
             epoch,
@@ -88,7 +88,7 @@ impl Lease {
         self.ended.cancel();
     }
 
-    pub(super) fn renewed(&self, sent: Moment) {
+    pub(super) fn renewed(&self, sent: ClockReading) {
         self.hold().renewed(sent, moment(&self.clock));
         self.error().take_if(|_| self.holds());
     }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 use vigilmon_common::cluster::{
-    GONE_AFTER, Identity, LEASE, Listed, Member, RENEW_EVERY, StoredLease,
+    CoordinatorRecord, GONE_AFTER, Identity, LEASE, Member, RENEW_EVERY, StoredLease,
 };
 use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
@@ -123,7 +123,7 @@ impl Membership {
         let [row, _, _] = &rows[..] else {
             let text = "rows are missing from vigilmon.leader or vigilmon.claim; restore the entire \
                  schema";
-            return Err(DatabaseError::Refused(text.to_owned()));
+            return Err(DatabaseError::Rejected(text.to_owned()));
         };
         for (line, row) in rows.iter().enumerate() {
             self.seen.record(
@@ -150,7 +150,7 @@ impl Membership {
     }
 
     /// Like [`Session::members`], in any role.
-    pub async fn members(&self) -> Result<Vec<Listed>, DatabaseError> {
+    pub async fn members(&self) -> Result<Vec<CoordinatorRecord>, DatabaseError> {
         Ok(self.query(MEMBERS, &[]).await?.iter().map(listed).collect())
     }
 
@@ -345,7 +345,7 @@ impl Membership {
 /// Operations that only the leader performs.
 impl Session {
     /// All coordinators, by name and address.
-    pub async fn members(&self) -> Result<Vec<Listed>, DatabaseError> {
+    pub async fn members(&self) -> Result<Vec<CoordinatorRecord>, DatabaseError> {
         Ok(self.query(MEMBERS, &[]).await?.iter().map(listed).collect())
     }
 
@@ -373,9 +373,9 @@ impl Session {
     }
 }
 
-fn listed(row: &Row) -> Listed {
+fn listed(row: &Row) -> CoordinatorRecord {
     let time = |column| Time::from_millis(row.int(column));
-    Listed {
+    CoordinatorRecord {
         member: Member {
             identity: identity(row),
             version: row.text("version").to_owned(),

@@ -53,7 +53,7 @@ pub(super) async fn prepare(connection: &mut Connection) -> Result<(), DatabaseE
     if !missing.is_empty() {
         let remedies: Vec<&str> = missing.iter().map(|row| row.text("remedy")).collect();
         let remedies = remedies.join("\n  ");
-        return Err(DatabaseError::Refused(format!(
+        return Err(DatabaseError::Rejected(format!(
             "this role is missing privileges in the vigilmon schema; run:\n  {remedies}"
         )));
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use vigilmon_common::annotations::Annotations;
 use vigilmon_common::decide::Flapping;
 use vigilmon_common::heartbeat::{
-    Disruptions, Downtime, Durable, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatSpec, KeptBody,
-    LastPing, OpenRun, PingToken, Schedule, Unobserved,
+    Disruptions, Downtime, Durable, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatSpec, LastPing,
+    OpenRun, PingToken, Schedule, StoredBody, Unobserved,
 };
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::IncidentLog;
@@ -147,7 +147,7 @@ impl Stored for Disruptions {
         let flapping = &self.flapping;
         pb::HeartbeatDisruptions {
             failures_ms: flapping.changes.iter().map(|at| at.as_millis()).collect(),
-            up_notified_ms: millis(flapping.told_at),
+            up_notified_ms: millis(flapping.notified_at),
             held_since_ms: millis(flapping.held_since),
             relapsed_ms: millis(self.relapsed_at),
             postponed_until_ms: millis(self.postponed_until),
@@ -160,7 +160,7 @@ impl Stored for Disruptions {
         Ok(Self {
             flapping: Flapping {
                 changes: m.failures_ms.into_iter().map(time).collect(),
-                told_at: m.up_notified_ms.map(time),
+                notified_at: m.up_notified_ms.map(time),
                 held_since: m.held_since_ms.map(time),
             },
             relapsed_at: m.relapsed_ms.map(time),
@@ -175,7 +175,7 @@ impl Stored for Disruptions {
 pub(super) fn durable_message(durable: &Durable) -> pb::HeartbeatDurable {
     let open = durable.incidents.open.as_ref();
     let last_signal = durable.last_ping.map(|last| signal_code(last.signal));
-    let body = |body: &KeptBody| pb::KeptBody {
+    let body = |body: &StoredBody| pb::KeptBody {
         seq: body.seq,
         n: body.n,
         size: body.size,
@@ -192,7 +192,7 @@ pub(super) fn durable_message(durable: &Durable) -> pb::HeartbeatDurable {
         last_success_ms: millis(durable.last_success),
         since_ms: millis(durable.since),
         anchor_ms: millis(durable.anchor),
-        moved_ms: span(durable.moved),
+        moved_ms: span(durable.deadline_extension),
         spell: durable.downtime.map(downtime_message),
         unobserved: durable.unobserved.map(|u| pb::Unobserved {
             due_ms: u.due.as_millis(),
@@ -201,14 +201,14 @@ pub(super) fn durable_message(durable: &Durable) -> pb::HeartbeatDurable {
         runs: durable.runs.iter().map(run_message).collect(),
         last_run_ms: durable.last_run.map(span),
         never_finished: durable.never_finished,
-        given_up: durable.given_up.clone(),
+        given_up: durable.abandoned_starts.clone(),
         early_ends: durable
             .early_ends
             .iter()
             .flat_map(|ends| &ends.0)
             .map(early_end_message)
             .collect(),
-        last_verdict_ms: millis(durable.last_verdict),
+        last_verdict_ms: millis(durable.last_finished_at),
         version: durable.version,
         muted: durable.muted,
         bodies: durable.bodies.iter().map(body).collect(),
@@ -225,7 +225,7 @@ pub(super) fn durable(
         true => None,
         false => Some(id(&m.open_incident, IncidentId::from_bytes)?),
     };
-    let body = |body: pb::KeptBody| KeptBody {
+    let body = |body: pb::KeptBody| StoredBody {
         seq: body.seq,
         n: body.n,
         size: body.size,
@@ -248,16 +248,16 @@ pub(super) fn durable(
         last_success: m.last_success_ms.map(time),
         since: m.since_ms.map(time),
         anchor: m.anchor_ms.map(time),
-        moved: Duration::from_millis(m.moved_ms),
+        deadline_extension: Duration::from_millis(m.moved_ms),
         downtime: m.spell.map(downtime),
         unobserved: m.unobserved.map(unobserved).transpose()?,
         runs: m.runs.into_iter().map(run).collect(),
         last_run: m.last_run_ms.map(Duration::from_millis),
         never_finished: m.never_finished,
-        given_up: m.given_up,
+        abandoned_starts: m.given_up,
         early_ends: (!m.early_ends.is_empty())
             .then(|| Box::new(EarlyEnds(m.early_ends.into_iter().map(early_end).collect()))),
-        last_verdict: m.last_verdict_ms.map(time),
+        last_finished_at: m.last_verdict_ms.map(time),
         version: m.version,
         muted: m.muted,
         bodies: m.bodies.into_iter().map(body).collect(),
@@ -307,10 +307,10 @@ fn run_message(run: &OpenRun) -> pb::OpenRun {
         rid: run.rid.as_deref().unwrap_or_default().to_owned(),
         started_ms: run.started.as_millis(),
         overrun: run.overrun,
-        spared_ms: span(run.spared),
+        spared_ms: span(run.extra_grace),
         n: run.n,
         unheard: run.end_may_be_lost,
-        told: run.told,
+        told: run.is_reported,
     }
 }
 
@@ -319,10 +319,10 @@ fn run(m: pb::OpenRun) -> OpenRun {
         rid: (!m.rid.is_empty()).then(|| m.rid.into()),
         n: m.n,
         end_may_be_lost: m.unheard,
-        told: m.told,
+        is_reported: m.told,
         started: time(m.started_ms),
         overrun: m.overrun,
-        spared: Duration::from_millis(m.spared_ms),
+        extra_grace: Duration::from_millis(m.spared_ms),
     }
 }
 

@@ -8,7 +8,7 @@ use super::pb::record::Record;
 use super::{Invalid, Stored, id, millis, pb, project, raw, region, required, time};
 use crate::{
     AssignmentSpan, AuditEntry, CommitNo, DeliveryRecord, DeliveryResult, EventRecord,
-    HistoryRecord, KeptMessage, PendingId, RefusalRecord,
+    HistoryRecord, PendingId, RejectedRecipientRecord, StoredMessage,
 };
 
 impl Stored for HistoryRecord {
@@ -114,20 +114,24 @@ impl Stored for DeliveryRecord {
 
     fn to_message(&self) -> pb::Delivery {
         pb::Delivery {
-            row: self.row,
+            row: self.entry_id,
             key: self.key.clone(),
             channel: raw(self.channel.as_bytes()),
             incident: self.incident.map(|i| raw(i.as_bytes())),
             event: self.event.clone(),
             attempt: self.attempt,
             at_ms: self.at.as_millis(),
-            took_us: u64::try_from(self.took.as_micros()).unwrap_or(u64::MAX),
+            took_us: u64::try_from(self.duration.as_micros()).unwrap_or(u64::MAX),
             result: self.result.as_str().to_owned(),
             detail: self.detail.clone(),
             subject: self.subject.clone(),
             message: self.message.as_ref().map(kept_to_message),
             receiver: self.receiver.clone(),
-            refusals: self.refusals.iter().map(refusal_to_message).collect(),
+            refusals: self
+                .rejected_recipients
+                .iter()
+                .map(rejected_recipient_to_message)
+                .collect(),
         }
     }
 
@@ -135,42 +139,46 @@ impl Stored for DeliveryRecord {
         let result = DeliveryResult::from_name(&m.result);
         let incident = m.incident.map(|i| id(&i, IncidentId::from_bytes));
         Ok(Self {
-            row: m.row,
+            entry_id: m.row,
             key: m.key,
             channel: id(&m.channel, ChannelId::from_bytes)?,
             incident: incident.transpose()?,
             event: m.event,
             attempt: m.attempt,
             at: time(m.at_ms),
-            took: Duration::from_micros(m.took_us),
+            duration: Duration::from_micros(m.took_us),
             result: result
                 .ok_or_else(|| Invalid(format!("`{}` is not a valid delivery result", m.result)))?,
             detail: m.detail,
             subject: m.subject,
             message: m.message.map(kept_from_message).transpose()?,
             receiver: m.receiver,
-            refusals: m.refusals.into_iter().map(refusal_from_message).collect(),
+            rejected_recipients: m
+                .refusals
+                .into_iter()
+                .map(rejected_recipient_from_message)
+                .collect(),
         })
     }
 }
 
-fn refusal_to_message(refusal: &RefusalRecord) -> pb::Refusal {
+fn rejected_recipient_to_message(rejection: &RejectedRecipientRecord) -> pb::Refusal {
     pb::Refusal {
-        receiver: refusal.receiver.clone(),
-        detail: refusal.detail.clone(),
-        r#final: refusal.is_final,
+        receiver: rejection.receiver.clone(),
+        detail: rejection.detail.clone(),
+        r#final: rejection.is_final,
     }
 }
 
-fn refusal_from_message(m: pb::Refusal) -> RefusalRecord {
-    RefusalRecord {
+fn rejected_recipient_from_message(m: pb::Refusal) -> RejectedRecipientRecord {
+    RejectedRecipientRecord {
         receiver: m.receiver,
         detail: m.detail,
         is_final: m.r#final,
     }
 }
 
-fn kept_to_message(kept: &KeptMessage) -> pb::KeptMessage {
+fn kept_to_message(kept: &StoredMessage) -> pb::KeptMessage {
     let names = kept.region_names.iter();
     pb::KeptMessage {
         seq: kept.seq,
@@ -182,11 +190,11 @@ fn kept_to_message(kept: &KeptMessage) -> pb::KeptMessage {
     }
 }
 
-fn kept_from_message(m: pb::KeptMessage) -> Result<KeptMessage, Invalid> {
+fn kept_from_message(m: pb::KeptMessage) -> Result<StoredMessage, Invalid> {
     let copy_of = m.copy_of.map(|c| id(&c, ChannelId::from_bytes));
     let names = m.region_names.into_iter();
     let names = names.map(|(id, name)| Ok((region(&id)?, name)));
-    Ok(KeptMessage {
+    Ok(StoredMessage {
         seq: m.seq,
         copy_of: copy_of.transpose()?,
         body: m.body,

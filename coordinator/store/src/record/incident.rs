@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::annotations::Annotations;
-use vigilmon_common::heartbeat::{HeartbeatFacts, Schedule};
+use vigilmon_common::heartbeat::{HeartbeatDetails, Schedule};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::context::LastPass;
 use vigilmon_common::incident::{
-    AgentEvidence, Evidence, Incident, Jumps, Latest, MonitorFacts, NotifiedChannel,
-    RegionEvidence, Scheduled, ScheduledKind, ScheduledRow, Snapshot, Subject, SystemFacts,
+    AgentEvidence, Evidence, Incident, Jumps, Latest, MonitorDetails, NotifiedChannel,
+    RegionEvidence, Scheduled, ScheduledEntry, ScheduledKind, Snapshot, Subject, SystemDetails,
     Transition, UpSpans,
 };
 use vigilmon_common::name::Region;
@@ -35,7 +35,11 @@ impl Stored for Incident {
             severity: self.severity.to_string(),
             status: self.status.to_string(),
             subject: Some(subject_message(&self.subject)),
-            named: self.named.iter().map(Region::to_string).collect(),
+            named: self
+                .affected_regions
+                .iter()
+                .map(Region::to_string)
+                .collect(),
             reason: Some(reason_message(&self.reason)),
             started_ms: self.started_at.as_millis(),
             decided_ms: self.decided_at.as_millis(),
@@ -44,7 +48,7 @@ impl Stored for Incident {
             resolution: self.resolution.map(|r| r.to_string()),
             acknowledged_by: self.acknowledged_by.clone(),
             transitions: self.transitions.iter().map(transition_message).collect(),
-            told: self.told.iter().map(notified_channel_message).collect(),
+            told: self.notified.iter().map(notified_channel_message).collect(),
             up_spans: self.up_spans.ended.iter().map(span).collect(),
             up_since_ms: millis(self.up_spans.since),
             latest_reason: self.latest.reason.as_ref().map(reason_message),
@@ -57,7 +61,12 @@ impl Stored for Incident {
                 .iter()
                 .map(last_pass_message)
                 .collect(),
-            scheduled: self.scheduled.rows.iter().map(scheduled_message).collect(),
+            scheduled: self
+                .scheduled
+                .entries
+                .iter()
+                .map(scheduled_message)
+                .collect(),
             reroutes: match self.scheduled.is_missing {
                 true => 0,
                 false => self.scheduled.reroutes.saturating_add(1),
@@ -80,7 +89,7 @@ impl Stored for Incident {
             severity: parse_field(&m.severity)?,
             status: parse_field(&m.status)?,
             subject: subject(required(m.subject, "subject")?)?,
-            named: m
+            affected_regions: m
                 .named
                 .iter()
                 .map(|r| region(r))
@@ -93,7 +102,7 @@ impl Stored for Incident {
             resolution,
             acknowledged_by: m.acknowledged_by,
             transitions: transitions.collect::<Result<_, _>>()?,
-            told: m
+            notified: m
                 .told
                 .into_iter()
                 .map(notified_channel)
@@ -118,7 +127,7 @@ impl Stored for Incident {
                     .collect::<Result<_, _>>()?,
             }),
             scheduled: Box::new(Scheduled {
-                rows: m
+                entries: m
                     .scheduled
                     .iter()
                     .map(scheduled)
@@ -185,7 +194,7 @@ fn subject_message(subject: &Subject) -> SubjectMessage {
         }),
         Subject::System(facts) => SubjectMessage::System(pb::SystemFacts {
             project: project::field(facts.project),
-            about: facts.about.clone(),
+            about: facts.resource.clone(),
             summary: facts.summary.clone(),
             affected: facts.affected.clone(),
         }),
@@ -194,7 +203,7 @@ fn subject_message(subject: &Subject) -> SubjectMessage {
 
 pub(super) fn subject(message: SubjectMessage) -> Result<Subject, Invalid> {
     Ok(match message {
-        SubjectMessage::Monitor(m) => Subject::Monitor(MonitorFacts {
+        SubjectMessage::Monitor(m) => Subject::Monitor(MonitorDetails {
             project: project::read(&m.project)?,
             id: id(&m.id, MonitorId::from_bytes)?,
             name: m.name,
@@ -204,9 +213,9 @@ pub(super) fn subject(message: SubjectMessage) -> Result<Subject, Invalid> {
             labels: m.labels.into_iter().collect(),
             annotations: Annotations::with_source(m.description, m.runbook_url, m.source_url),
         }),
-        SubjectMessage::System(m) => Subject::System(SystemFacts {
+        SubjectMessage::System(m) => Subject::System(SystemDetails {
             project: project::read(&m.project)?,
-            about: m.about,
+            resource: m.about,
             summary: m.summary,
             affected: m.affected,
         }),
@@ -251,7 +260,7 @@ fn evidence_message(e: &Evidence) -> pb::Evidence {
         rule: e.rule.clone(),
         policy: e.policy.clone(),
         required: u32::from(e.required),
-        otherwise: e.otherwise.clone(),
+        otherwise: e.counterfactual.clone(),
         regions: e.regions.iter().map(region_message).collect(),
         heartbeat: e.heartbeat.as_ref().map(heartbeat_message),
     }
@@ -276,7 +285,7 @@ fn evidence(m: pb::Evidence, incident: IncidentId) -> Result<Evidence, Invalid> 
         rule: m.rule,
         policy: m.policy,
         required: u8::try_from(m.required).map_err(Invalid::new)?,
-        otherwise: m.otherwise,
+        counterfactual: m.otherwise,
         regions: regions.collect::<Result<_, _>>()?,
         heartbeat: m.heartbeat.map(|it| heartbeat(it, incident)).transpose()?,
     })
@@ -311,7 +320,7 @@ fn last_pass(m: pb::LastPass) -> Result<LastPass, Invalid> {
     })
 }
 
-fn heartbeat_message(h: &HeartbeatFacts) -> pb::HeartbeatFacts {
+fn heartbeat_message(h: &HeartbeatDetails) -> pb::HeartbeatFacts {
     let span = |d: Duration| u64::try_from(d.as_millis()).unwrap_or(u64::MAX);
     let (every, cron) = match &h.schedule {
         Schedule::Every(every) => (Some(*every), None),
@@ -329,7 +338,7 @@ fn heartbeat_message(h: &HeartbeatFacts) -> pb::HeartbeatFacts {
     }
 }
 
-fn heartbeat(m: pb::HeartbeatFacts, incident: IncidentId) -> Result<HeartbeatFacts, Invalid> {
+fn heartbeat(m: pb::HeartbeatFacts, incident: IncidentId) -> Result<HeartbeatDetails, Invalid> {
     let schedule = match m.every_ms {
         Some(every) => Schedule::Every(Duration::from_millis(every)),
         None => Schedule::Cron(zone::cron(
@@ -338,7 +347,7 @@ fn heartbeat(m: pb::HeartbeatFacts, incident: IncidentId) -> Result<HeartbeatFac
             format_args!("incident {incident}"),
         )?),
     };
-    Ok(HeartbeatFacts {
+    Ok(HeartbeatDetails {
         state: parse_field(&m.state)?,
         schedule,
         grace: Duration::from_millis(m.grace_ms),
@@ -354,15 +363,15 @@ fn region_message(r: &RegionEvidence) -> pb::RegionEvidence {
         outcome: a.outcome.map(|o| o.to_string()),
         reason: a.reason.as_ref().map(reason_message),
         age_ms: u64::try_from(a.age.as_millis()).unwrap_or(u64::MAX),
-        run_started_ms: millis(a.run_started),
-        run_length: a.run_length,
+        run_started_ms: millis(a.streak_started_at),
+        run_length: a.streak_length,
         trace: a.trace.as_deref().map(Into::into),
     };
     pb::RegionEvidence {
         region: r.region.to_string(),
-        standing: r.standing.to_string(),
+        standing: r.vote_state.to_string(),
         confirmed: r.confirmed,
-        because: r.because.clone(),
+        because: r.no_vote_reason.clone(),
         agents: r.agents.iter().map(agent).collect(),
     }
 }
@@ -374,17 +383,17 @@ fn region_evidence(m: pb::RegionEvidence) -> Result<RegionEvidence, Invalid> {
             outcome: a.outcome.as_deref().map(outcome).transpose()?,
             reason: a.reason.map(reason).transpose()?,
             age: Duration::from_millis(a.age_ms),
-            run_started: a.run_started_ms.map(time),
-            run_length: a.run_length,
+            streak_started_at: a.run_started_ms.map(time),
+            streak_length: a.run_length,
             trace: a.trace.map(|trace| Arc::new(trace.into())),
         })
     };
     let agents = m.agents.into_iter().map(agent);
     Ok(RegionEvidence {
         region: region(&m.region)?,
-        standing: parse_field(&m.standing)?,
+        vote_state: parse_field(&m.standing)?,
         confirmed: m.confirmed,
-        because: m.because,
+        no_vote_reason: m.because,
         agents: agents.collect::<Result<_, Invalid>>()?,
     })
 }
@@ -393,7 +402,7 @@ fn outcome(text: &str) -> Result<OutcomeKind, Invalid> {
     OutcomeKind::from_name(text).ok_or_else(|| Invalid(format!("`{text}` is not a valid outcome")))
 }
 
-fn scheduled_message(row: &ScheduledRow) -> pb::ScheduledRow {
+fn scheduled_message(row: &ScheduledEntry) -> pb::ScheduledRow {
     pb::ScheduledRow {
         id: row.id,
         channel: raw(row.channel.as_bytes()),
@@ -406,8 +415,8 @@ fn scheduled_message(row: &ScheduledRow) -> pb::ScheduledRow {
     }
 }
 
-fn scheduled(m: &pb::ScheduledRow) -> Result<ScheduledRow, Invalid> {
-    Ok(ScheduledRow {
+fn scheduled(m: &pb::ScheduledRow) -> Result<ScheduledEntry, Invalid> {
+    Ok(ScheduledEntry {
         id: m.id,
         channel: id(&m.channel, ChannelId::from_bytes)?,
         due: time(m.due_ms),

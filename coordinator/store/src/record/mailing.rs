@@ -32,7 +32,7 @@ impl Stored for Mailings {
         pb::Mailings {
             enabled_ms: tracker.enabled_at.as_millis(),
             reviewed: tracker.is_reviewed,
-            posted: tracker.posted,
+            posted: tracker.last_post_number,
             outages: tracker.outages.iter().map(tracked).collect(),
             windows: tracker.windows.iter().map(window_message).collect(),
             jobs: self.jobs.iter().map(job_message).collect(),
@@ -51,7 +51,7 @@ impl Stored for Mailings {
             tracker: Tracker {
                 enabled_at: time(m.enabled_ms),
                 is_reviewed: m.reviewed,
-                posted: m.posted,
+                last_post_number: m.posted,
                 outages: all(m.outages, tracked)?,
                 windows: all(m.windows, window)?,
             },

@@ -15,7 +15,7 @@ use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::monitor::draft::common;
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::quorum::Quorum;
-use vigilmon_common::warning::{DegradedWarning, Warned};
+use vigilmon_common::warning::{DegradedWarning, WarningHistory};
 use vigilmon_proto::convert::spec::{kind_from_wire, kind_to_wire};
 
 use super::{
@@ -167,14 +167,14 @@ pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
             .collect(),
         recovered_regions: durable.recovered.iter().map(ToString::to_string).collect(),
         status: durable
-            .said
+            .last_status
             .map_or("", |last_status| last_status.status.as_str())
             .to_owned(),
         status_since_ms: durable
-            .said
+            .last_status
             .map_or(0, |last_status| last_status.since.as_millis()),
         changes_ms: flapping.changes.iter().map(|at| at.as_millis()).collect(),
-        flapping_told_ms: super::millis(flapping.told_at),
+        flapping_told_ms: super::millis(flapping.notified_at),
         held_since_ms: super::millis(flapping.held_since),
         pending: durable.pending.as_ref().map(|it| pb::PendingOutage {
             started_ms: it.started_at.as_millis(),
@@ -207,7 +207,7 @@ impl Stored for DegradedWarning {
             seq: self.seq,
             since_ms: self.since.as_millis(),
             severity: self.severity.to_string(),
-            told: self.told.iter().map(|id| raw(id.as_bytes())).collect(),
+            told: self.notified.iter().map(|id| raw(id.as_bytes())).collect(),
         }
     }
 
@@ -218,7 +218,7 @@ impl Stored for DegradedWarning {
             seq: m.seq,
             since: time(m.since_ms),
             severity: severity.map_err(|_| Invalid::new("its severity is invalid"))?,
-            told: ids(&m.told, ChannelId::from_bytes)?,
+            notified: ids(&m.told, ChannelId::from_bytes)?,
         })
     }
 }
@@ -226,8 +226,8 @@ impl Stored for DegradedWarning {
 fn warned(
     degraded: Option<pb::DegradedWarning>,
     certificates: &[pb::CertificateWarning],
-) -> Result<Warned, Invalid> {
-    Ok(Warned {
+) -> Result<WarningHistory, Invalid> {
+    Ok(WarningHistory {
         degraded: degraded.map(Stored::from_message).transpose()?,
         certificates: certificates
             .iter()
@@ -270,7 +270,7 @@ pub(super) fn durable(
         muted_until_not_down: m.muted_until_not_down,
         muted_regions: regions(&m.muted_regions)?,
         recovered: regions(&m.recovered_regions)?,
-        said: last_status,
+        last_status,
         pending: m.pending.map(|it| {
             Box::new(PendingOutage::new(
                 time(it.started_ms),
@@ -286,7 +286,7 @@ pub(super) fn durable(
         warned: warned(m.degraded, &m.certificates)?,
         flapping: Flapping {
             changes: m.changes_ms.into_iter().map(time).collect(),
-            told_at: m.flapping_told_ms.map(time),
+            notified_at: m.flapping_told_ms.map(time),
             held_since: m.held_since_ms.map(time),
         },
     };

@@ -1,7 +1,9 @@
 //! Storage encoding of outbox entries.
 
 use vigilmon_common::id::{ChannelId, IncidentId, WarningId};
-use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowState, RowSubject};
+use vigilmon_common::notify::outbox::{
+    OutboxEntry, OutboxEntryState, OutboxEntrySubject, Purpose, Recipients,
+};
 
 use super::pb::row::{Settled, Subject};
 use super::{Invalid, Stored, id, millis, pb, raw, region, required, time};
@@ -12,18 +14,18 @@ impl Stored for OutboxEntry {
 
     fn to_message(&self) -> pb::Row {
         let subject = match &self.subject {
-            RowSubject::Incident(id) => Subject::Incident(raw(id.as_bytes())),
-            RowSubject::Warning(id) => Subject::Warning(raw(id.as_bytes())),
-            RowSubject::Test(text) => Subject::Test(text.clone()),
-            RowSubject::Report(text) => Subject::Report(text.clone()),
-            RowSubject::Shift(text) => Subject::Shift(text.clone()),
+            OutboxEntrySubject::Incident(id) => Subject::Incident(raw(id.as_bytes())),
+            OutboxEntrySubject::Warning(id) => Subject::Warning(raw(id.as_bytes())),
+            OutboxEntrySubject::Test(text) => Subject::Test(text.clone()),
+            OutboxEntrySubject::Report(text) => Subject::Report(text.clone()),
+            OutboxEntrySubject::Shift(text) => Subject::Shift(text.clone()),
         };
         let settled = match &self.state {
-            RowState::Pending => None,
-            RowState::Sent(at) => Some(Settled::SentMs(at.as_millis())),
-            RowState::Suppressed(reason) => Some(Settled::Suppressed(reason.clone())),
-            RowState::Superseded(by) => Some(Settled::Superseded(by.clone())),
-            RowState::Dead(reason) => Some(Settled::Dead(reason.clone())),
+            OutboxEntryState::Pending => None,
+            OutboxEntryState::Sent(at) => Some(Settled::SentMs(at.as_millis())),
+            OutboxEntryState::Suppressed(reason) => Some(Settled::Suppressed(reason.clone())),
+            OutboxEntryState::Superseded(by) => Some(Settled::Superseded(by.clone())),
+            OutboxEntryState::Dead(reason) => Some(Settled::Dead(reason.clone())),
         };
         let region_names = self.region_names.iter();
         pb::Row {
@@ -63,18 +65,22 @@ impl Stored for OutboxEntry {
 
     fn from_message(m: pb::Row) -> Result<Self, Invalid> {
         let subject = match required(m.subject, "subject")? {
-            Subject::Incident(bytes) => RowSubject::Incident(id(&bytes, IncidentId::from_bytes)?),
-            Subject::Warning(bytes) => RowSubject::Warning(id(&bytes, WarningId::from_bytes)?),
-            Subject::Test(text) => RowSubject::Test(text),
-            Subject::Report(text) => RowSubject::Report(text),
-            Subject::Shift(text) => RowSubject::Shift(text),
+            Subject::Incident(bytes) => {
+                OutboxEntrySubject::Incident(id(&bytes, IncidentId::from_bytes)?)
+            }
+            Subject::Warning(bytes) => {
+                OutboxEntrySubject::Warning(id(&bytes, WarningId::from_bytes)?)
+            }
+            Subject::Test(text) => OutboxEntrySubject::Test(text),
+            Subject::Report(text) => OutboxEntrySubject::Report(text),
+            Subject::Shift(text) => OutboxEntrySubject::Shift(text),
         };
         let state = match m.settled {
-            None => RowState::Pending,
-            Some(Settled::SentMs(at)) => RowState::Sent(time(at)),
-            Some(Settled::Suppressed(reason)) => RowState::Suppressed(reason),
-            Some(Settled::Superseded(by)) => RowState::Superseded(by),
-            Some(Settled::Dead(reason)) => RowState::Dead(reason),
+            None => OutboxEntryState::Pending,
+            Some(Settled::SentMs(at)) => OutboxEntryState::Sent(time(at)),
+            Some(Settled::Suppressed(reason)) => OutboxEntryState::Suppressed(reason),
+            Some(Settled::Superseded(by)) => OutboxEntryState::Superseded(by),
+            Some(Settled::Dead(reason)) => OutboxEntryState::Dead(reason),
         };
         let channel = |bytes: &bytes::Bytes| id(bytes, ChannelId::from_bytes);
         let fallback_of = m.fallback_of.as_ref().map(channel).transpose()?;

@@ -89,7 +89,7 @@ pub(crate) fn timings(bytes: &[u8], found: &mut Vec<Timing>) -> Result<(), Inval
             region: region.clone(),
             started: rows.started(index),
             outcome: outcome_kind(rows.outcome.at(index))?,
-            took: Duration::from_micros(rows.took.at(index)),
+            duration: Duration::from_micros(rows.duration.at(index)),
             phases: rows.phases(index),
         });
     }
@@ -173,18 +173,18 @@ fn push(columns: &mut pb::Results, index: u32, result: &CheckResult) {
     let (high, low) = halves(result.monitor);
     columns.monitor_high.push(high);
     columns.monitor_low.push(low);
-    columns.meaning.push(result.meaning.0);
+    columns.meaning.push(result.check_hash.0);
     let started = result.started.as_millis();
     let after = started.wrapping_sub(columns.earliest_ms);
     columns.started_after_ms.push(after.cast_unsigned());
     columns.slot_before_ms.push(match result.run {
         Run::Slot(slot) => started.wrapping_sub(slot.as_millis()),
-        Run::Asked { nonce, n } => {
+        Run::OnDemand { nonce, n } => {
             columns.asked.push(pb::Asked { index, nonce, n });
             0
         }
     });
-    columns.took_us.push(micros(result.took));
+    columns.took_us.push(micros(result.duration));
     columns.late_us.push(micros(result.lateness));
     columns.outcome.push(outcome_code(result.outcome.kind()));
     let phases = &result.phases;
@@ -294,10 +294,10 @@ struct Rows<'a> {
     monitor_high: Column<'a, u64>,
     monitor_low: Column<'a, u64>,
     source: Column<'a, u32>,
-    meaning: Column<'a, u64>,
+    check_hash: Column<'a, u64>,
     started_after: Column<'a, u64>,
     slot_before: Column<'a, i64>,
-    took: Column<'a, u64>,
+    duration: Column<'a, u64>,
     late: Column<'a, u64>,
     outcome: Column<'a, u32>,
     phase_columns: [Column<'a, u64>; 5],
@@ -310,10 +310,10 @@ impl<'a> Rows<'a> {
             monitor_high: Column::new(&m.monitor_high, count)?,
             monitor_low: Column::new(&m.monitor_low, count)?,
             source: Column::new(&m.source, count)?,
-            meaning: Column::new(&m.meaning, count)?,
+            check_hash: Column::new(&m.meaning, count)?,
             started_after: Column::new(&m.started_after_ms, count)?,
             slot_before: Column::new(&m.slot_before_ms, count)?,
-            took: Column::new(&m.took_us, count)?,
+            duration: Column::new(&m.took_us, count)?,
             late: Column::new(&m.late_us, count)?,
             outcome: Column::new(&m.outcome, count)?,
             phase_columns: [
@@ -337,7 +337,7 @@ impl<'a> Rows<'a> {
 
     fn run(&self, index: usize, on_demand: Option<pb::Asked>) -> Run {
         match on_demand {
-            Some(pb::Asked { nonce, n, .. }) => Run::Asked { nonce, n },
+            Some(pb::Asked { nonce, n, .. }) => Run::OnDemand { nonce, n },
             None => {
                 let started = self.started(index).as_millis();
                 Run::Slot(time(started.wrapping_sub(self.slot_before.at(index))))
@@ -371,9 +371,9 @@ impl<'a> Rows<'a> {
             monitor,
             agent,
             run: self.run(index, on_demand),
-            meaning: CheckHash(self.meaning.at(index)),
+            check_hash: CheckHash(self.check_hash.at(index)),
             started: self.started(index),
-            took: Duration::from_micros(self.took.at(index)),
+            duration: Duration::from_micros(self.duration.at(index)),
             lateness: Duration::from_micros(self.late.at(index)),
             outcome: outcome(self.outcome.at(index), detail.reason)?,
             phases: self.phases(index),
@@ -384,13 +384,13 @@ impl<'a> Rows<'a> {
     }
 }
 
-fn outcome(code: u32, because: Option<pb::Reason>) -> Result<Outcome, Invalid> {
-    let because = || -> Result<Reason, Invalid> { reason(required(because, "reason")?) };
+fn outcome(code: u32, stored: Option<pb::Reason>) -> Result<Outcome, Invalid> {
+    let read_reason = || -> Result<Reason, Invalid> { reason(required(stored, "reason")?) };
     match code {
         0 => Ok(Outcome::Up),
-        1 => Ok(Outcome::Degraded(because()?)),
-        2 => Ok(Outcome::Down(because()?)),
-        3 => Ok(Outcome::Inconclusive(because()?)),
+        1 => Ok(Outcome::Degraded(read_reason()?)),
+        2 => Ok(Outcome::Down(read_reason()?)),
+        3 => Ok(Outcome::Inconclusive(read_reason()?)),
         _ => Err(Invalid(format!("{code} is not a valid outcome"))),
     }
 }
@@ -445,7 +445,7 @@ fn step_message(step: &StepResult) -> pb::StepResult {
         name: step.name.clone(),
         outcome: step.outcome.map(outcome_code),
         status_code: step.status_code.map(u32::from),
-        took_us: step.took.map(micros),
+        took_us: step.duration.map(micros),
     }
 }
 
@@ -454,7 +454,7 @@ fn step(m: pb::StepResult) -> Result<StepResult, Invalid> {
         name: m.name,
         outcome: m.outcome.map(outcome_kind).transpose()?,
         status_code: m.status_code.map(status).transpose()?,
-        took: span(m.took_us),
+        duration: span(m.took_us),
     })
 }
 

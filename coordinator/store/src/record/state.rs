@@ -49,7 +49,7 @@ enum Table {
     Monitor = 2,
     Durable = 3,
     Incident = 4,
-    Row = 5,
+    Outbox = 5,
     Channel = 6,
     Route = 7,
     Region = 8,
@@ -93,7 +93,7 @@ impl Table {
         Self::Monitor,
         Self::Durable,
         Self::Incident,
-        Self::Row,
+        Self::Outbox,
         Self::Channel,
         Self::Route,
         Self::Region,
@@ -262,7 +262,7 @@ impl Writes {
     fn add(&mut self, place: u32, change: Change, seal: &dyn Seal) {
         use Table::{
             Agent, AgentToken, ApiToken, Channel, Durable, Heartbeat, HeartbeatDurable, Monitor,
-            Region, Route, Row, Silence, StatusPage,
+            Outbox, Region, Route, Silence, StatusPage,
         };
         match change {
             Change::PutMonitor(m) => {
@@ -300,8 +300,10 @@ impl Writes {
             }
             Change::PutIncident(incident) => self.put(incident_key(incident.id), &*incident),
             Change::RemoveIncident(id) => self.remove(incident_key(id)),
-            Change::PutRow(entry) => self.put(fleet(Row, &entry.id.to_be_bytes()), &*entry),
-            Change::RemoveRow(id) => self.remove(fleet(Row, &id.to_be_bytes())),
+            Change::PutOutboxEntry(entry) => {
+                self.put(fleet(Outbox, &entry.id.to_be_bytes()), &*entry)
+            }
+            Change::RemoveOutboxEntry(id) => self.remove(fleet(Outbox, &id.to_be_bytes())),
             Change::PutChannel(c) => self.put(fleet(Channel, c.id.as_bytes()), &*c),
             Change::RemoveChannel(id) => {
                 self.remove(fleet(Channel, id.as_bytes()));
@@ -459,7 +461,7 @@ pub(crate) fn pending_prefix() -> Vec<u8> {
 
 /// The prefix of the keys of the outbox.
 pub(crate) fn outbox_prefix() -> Vec<u8> {
-    fleet(Table::Row, &[])
+    fleet(Table::Outbox, &[])
 }
 
 /// Decodes a record, and names its type in the error.
@@ -532,16 +534,16 @@ pub(crate) fn rejoined(
         (applied_key(), number(state.applied.min(last).0)),
     ];
     // Pings after the last checkpoint may be lost, which must not count as a missed deadline.
-    entries.extend(state.alive.map(|alive| {
+    entries.extend(state.intake_available_at.map(|alive| {
         let millis = (alive - HEARTBEATS_BEHIND_MAX).as_millis();
         (fleet(Table::Mark, ALIVE), number(millis.cast_unsigned()))
     }));
     entries
 }
 
-/// By heartbeat ID, when the last `own_downtime` incident of the heartbeat's project recovered.
+/// By heartbeat ID, when the last `coordinator_downtime` incident of the heartbeat's project recovered.
 fn downtime_recoveries(state: &State) -> BTreeMap<&[u8], Time> {
-    let code = ReasonCode::OwnDowntime;
+    let code = ReasonCode::CoordinatorDowntime;
     let mut by_project: BTreeMap<ProjectId, Vec<_>> = BTreeMap::new();
     for incident in state.incidents.values().filter(|it| it.reason.code == code) {
         by_project
@@ -745,7 +747,7 @@ fn load_entry(
             state.heartbeat_durables.insert(id, durable);
         }
         Table::Incident => put!(incidents, id),
-        Table::Row => put!(rows, id),
+        Table::Outbox => put!(outbox, id),
         Table::Channel => put!(channels, id),
         Table::Report => state.reports.extend([read_by_channel(key, value)?]),
         Table::Overrides => state.overrides.extend([read_by_channel(key, value)?]),
@@ -833,8 +835,8 @@ fn mark(state: &mut State, name: &[u8], value: &[u8]) -> Result<(), StoreError> 
         }
         COMMIT => state.commit = CommitNo(read_number(value)?),
         APPLIED => state.applied = HistoryNo(read_number(value)?),
-        PINGED => state.pinged = read_number(value)?,
-        ALIVE => state.alive = Some(time(read_number(value)?.cast_signed())),
+        PINGED => state.last_applied_ping = read_number(value)?,
+        ALIVE => state.intake_available_at = Some(time(read_number(value)?.cast_signed())),
         PING_KEY => {
             let key = decode(value).map_err(|e| unreadable(PingKeyRecord::NAME, &e))?;
             state.put_ping_key(key);

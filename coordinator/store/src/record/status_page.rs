@@ -37,7 +37,7 @@ impl Stored for StatusPage {
             host: self.host.clone().unwrap_or_default(),
             created_ms: self.created_at.as_millis(),
             version: self.version,
-            posted: self.posted,
+            posted: self.last_post_number,
             subscriptions: self.subscriptions,
             notify_after_ms: u64::try_from(self.notify_after.as_millis()).ok(),
             password_hash: self.password.as_ref().map(|hash| hash.expose().to_owned()),
@@ -75,7 +75,7 @@ impl Stored for StatusPage {
             host: Some(m.host).filter(|host| !host.is_empty()),
             created_at: time(m.created_ms),
             version: m.version,
-            posted: m.posted,
+            last_post_number: m.posted,
             subscriptions: m.subscriptions,
             notify_after: m
                 .notify_after_ms

@@ -35,7 +35,7 @@ fn message(region: &Region, summary: &Summary) -> pb::Summary {
         degraded: summary.degraded,
         down: summary.down,
         inconclusive: summary.inconclusive,
-        took: buckets_column(&summary.took),
+        took: buckets_column(&summary.duration),
         phase_checks: phases.iter().map(|phase| phase.checks).collect(),
         phase_us: phases.iter().map(|phase| phase.micros).collect(),
     }
@@ -51,7 +51,7 @@ fn summary(m: pb::Summary) -> Result<(Region, Summary), Invalid> {
         degraded: m.degraded,
         down: m.down,
         inconclusive: m.inconclusive,
-        took: sketch(&m.took)?,
+        duration: sketch(&m.took)?,
         dns: phases(0),
         connect: phases(1),
         tls: phases(2),

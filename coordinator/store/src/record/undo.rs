@@ -6,7 +6,7 @@ use vigilmon_common::decide::Durable;
 use vigilmon_common::heartbeat;
 use vigilmon_common::id::{MonitorId, ProjectId, RouteId, SilenceId, StatusPageId};
 use vigilmon_common::monitor::CompactMonitor;
-use vigilmon_common::references::restore::{Lost, LostEntry};
+use vigilmon_common::references::restore::{LostEntry, RemovedReferences};
 use vigilmon_common::removal::Cause;
 use vigilmon_common::status_page::PageEntry;
 use vigilmon_common::status_page::subscriber::SubscriberChange;
@@ -169,7 +169,7 @@ impl KeptState {
             seq: last_ping,
             since: Some(now),
             bodies: Vec::new(),
-            given_up: Vec::new(),
+            abandoned_starts: Vec::new(),
             ..read.map(|(_, durable, _)| durable).unwrap_or_default()
         }
     }
@@ -279,7 +279,7 @@ fn read_removed(m: pb::Removed, seal: &dyn Seal) -> Result<Removed, Invalid> {
             None => Cause::pruned_by(m.pruned_by.into_iter().collect()),
         },
         state: KeptState(m.state),
-        lost: Lost {
+        lost: RemovedReferences {
             routes: read_references(&m.routes, RouteId::from_bytes)?,
             silences: read_references(&m.silences, SilenceId::from_bytes)?,
             dependents: read_references(&m.dependents, MonitorId::from_bytes)?,

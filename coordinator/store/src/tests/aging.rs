@@ -9,7 +9,7 @@ use std::time::Duration;
 use vigilmon_common::response_times::{HOUR, SteppedSpan};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::RETENTION;
-use vigilmon_common::uptime::{Mark, Marked, Span};
+use vigilmon_common::uptime::{MarkState, Span, UptimeMark};
 
 use super::fixture::{open_directory, opened};
 use super::samples::{self, DAY_START};
@@ -97,8 +97,8 @@ async fn write_half_hour(stores: &Stores, from: Time) {
     let no = stores.history.append(&Vec::from_iter(group)).await.unwrap();
     let changes = vec![
         event(from),
-        Change::RemoveRow(no.0 - 1),
-        Change::PutRow(Box::new(samples::row(no.0))),
+        Change::RemoveOutboxEntry(no.0 - 1),
+        Change::PutOutboxEntry(Box::new(samples::outbox_entry(no.0))),
         Change::SetApplied(no),
     ];
     stores.state.commit(changes).await.unwrap();
@@ -108,8 +108,8 @@ async fn write_half_hour(stores: &Stores, from: Time) {
 async fn sweep(stores: &Stores, now: Time) {
     let history = &stores.history;
     stores.settle().await.unwrap();
-    history.seal(history.last(), now).await.unwrap();
-    while history.summarise(now).await.unwrap() {}
+    history.compact_results(history.last(), now).await.unwrap();
+    while history.summarize(now).await.unwrap() {}
     history.drop_before(now - RAW_RETENTION).await.unwrap();
     let oldest = now - RETENTION;
     history.drop_summaries_before(oldest).await.unwrap();
@@ -126,8 +126,8 @@ async fn run_hour(stores: &Stores, hour: Time) {
     ping.body = None;
     history.append_pings(vec![ping], Vec::new()).await.unwrap();
     history.forget_pings(seq).await.unwrap();
-    let running = Mark {
-        what: Marked::Running,
+    let running = UptimeMark {
+        state: MarkState::Running,
         from: hour,
         to: Some(hour + HOUR),
     };

@@ -39,7 +39,7 @@ async fn write_sample_backup(fixture: &Fixture, path: &Path) -> State {
         Change::SetPinged(2),
         Change::SetAlive(samples::DAY_START),
         Change::PutPingKey(samples::ping_key()),
-        Change::PutRow(Box::new(samples::row(1))),
+        Change::PutOutboxEntry(Box::new(samples::outbox_entry(1))),
         Change::PutChannel(Box::new(samples::channel(1))),
         Change::PutRoute(Box::new(samples::route(1))),
         Change::PutSilence(Box::new(samples::silence(1))),
@@ -74,7 +74,7 @@ async fn a_backup_of_either_backend_is_restored_with_a_new_epoch() {
         let original = write_sample_backup(&fixture, &file).await;
         let read = backup::read(&file, &Plain).unwrap();
         assert_eq!(
-            (read.version.as_str(), read.made_at),
+            (read.version.as_str(), read.created_at),
             ("1.2.3", Time::from_secs(1000))
         );
         assert_eq!(read.state, original);
@@ -88,9 +88,9 @@ async fn a_backup_of_either_backend_is_restored_with_a_new_epoch() {
         let mut expected = State {
             epoch: NEW_EPOCH,
             applied: HistoryNo(0),
-            pinged: 0,
+            last_applied_ping: 0,
             // Pings received shortly before the backup may be missing from it.
-            alive: Some(samples::DAY_START - Duration::from_secs(120)),
+            intake_available_at: Some(samples::DAY_START - Duration::from_secs(120)),
             ..original
         };
         // Pings are not backed up, so their numbering restarts at 1.
@@ -174,7 +174,11 @@ async fn restore_uses_the_backups_ping_cutoff_as_the_alive_time() {
         let read = backup::read(&file, &Plain).unwrap();
         read.restore(&into, &[], NEW_EPOCH).unwrap();
         let (_data, opened) = open_directory(&into).await;
-        assert_eq!(opened.unwrap().state.alive, Some(expected), "{name}");
+        assert_eq!(
+            opened.unwrap().state.intake_available_at,
+            Some(expected),
+            "{name}"
+        );
     }
 }
 
@@ -185,8 +189,8 @@ async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
     let missed = samples::heartbeat_durable(2, None);
     let miss = missed.unobserved.unwrap();
     let cause = Cause {
-        code: ReasonCode::OwnDowntime,
-        about: "coordinator".to_owned(),
+        code: ReasonCode::CoordinatorDowntime,
+        resource: "coordinator".to_owned(),
         summary: "no ping could be heard".to_owned(),
         affected: vec!["nightly".to_owned()],
         since: miss.downtime.from,

@@ -11,7 +11,7 @@ use std::time::Duration;
 use vigilmon_common::heartbeat::PINGS_KEPT;
 use vigilmon_common::response_times::{HOUR, SteppedSpan};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Marked, Span, UptimeLog};
+use vigilmon_common::uptime::{MarkState, Span, UptimeLog, UptimeMark};
 use vigilmon_runtime::clock::SystemClock;
 
 use super::fixture::{open_directory, opened};
@@ -26,7 +26,7 @@ use crate::{
 const DIRECTORY_VARIABLE: &str = "VIGILMON_TEST_STORE_FOLDER";
 
 fn entry_of(commit: u64) -> Change {
-    Change::PutRow(Box::new(samples::row(commit)))
+    Change::PutOutboxEntry(Box::new(samples::outbox_entry(commit)))
 }
 
 /// Every tenth commit carries a record of several parts.
@@ -98,26 +98,26 @@ async fn ping_until_error(history: &HistoryStore) -> StoreError {
 
 /// The uptime marks of a minute: the engine ran, and in odd minutes a monitor could not be
 /// evaluated.
-fn marks_of(minute: u64) -> Vec<Mark> {
+fn marks_of(minute: u64) -> Vec<UptimeMark> {
     let at = |minute: u64| DAY_START + Duration::from_mins(minute);
-    let ran = Mark {
-        what: Marked::Running,
+    let ran = UptimeMark {
+        state: MarkState::Running,
         from: at(minute - minute % 60),
         to: Some(at(minute + 1)),
     };
     let odd = minute % 2;
-    let unjudged = Mark {
-        what: Marked::Unjudged(samples::monitor_id(1)),
+    let unevaluated = UptimeMark {
+        state: MarkState::Unevaluated(samples::monitor_id(1)),
         from: at(minute - 1 + odd),
         to: (odd == 0).then(|| at(minute)),
     };
-    vec![ran, unjudged]
+    vec![ran, unevaluated]
 }
 
 /// The minute that was marked last.
 async fn last_marked_minute(history: &HistoryStore) -> u64 {
     let marks = history.marks(Time::EPOCH).await.unwrap();
-    let ran = marks.iter().filter(|mark| mark.what == Marked::Running);
+    let ran = marks.iter().filter(|mark| mark.state == MarkState::Running);
     let last = ran.filter_map(|mark| mark.to).max();
     last.map_or(0, |to| to.since(DAY_START).as_secs() / 60 - 1)
 }
@@ -243,7 +243,7 @@ impl ChildReport {
             state.revision,
             self.commit
         );
-        let rows: Vec<_> = state.rows.keys().copied().collect();
+        let rows: Vec<_> = state.outbox.keys().copied().collect();
         assert_eq!(rows, (1..=state.revision).collect::<Vec<_>>());
         let incident = state.incidents.values().next();
         assert_eq!(
@@ -405,7 +405,7 @@ fn late_group(n: u64) -> Vec<RegionResult> {
     let results = (0..MONITORS).map(|monitor| {
         let again = monitor.is_multiple_of(7) && n > 0;
         let mut one = samples::up(monitor, n % 2, at(if again { n - 1 } else { n }));
-        one.result.took = Duration::from_millis(n + monitor);
+        one.result.duration = Duration::from_millis(n + monitor);
         one
     });
     results.collect()
@@ -424,9 +424,9 @@ async fn the_child_summarises_until_it_is_killed() {
         // The first groups arrive while their hours are recent. The others arrive late.
         let early = DAY_START + HOUR * HOURS + Duration::from_mins(11);
         let now = if n < 3 { early } else { early + HOUR };
-        history.seal(no, now).await.unwrap();
+        history.compact_results(no, now).await.unwrap();
         println!("sealed {n}");
-        while history.summarise(now).await.unwrap() {
+        while history.summarize(now).await.unwrap() {
             println!("took a step");
         }
     }
@@ -449,8 +449,8 @@ async fn a_process_killed_while_it_summarises_leaves_summaries_of_all_results() 
     let (_data, opened) = open_directory(directory.path()).await;
     let history = opened.unwrap().stores.history;
     let now = DAY_START + HOUR * 24;
-    history.seal(history.last(), now).await.unwrap();
-    while history.summarise(now).await.unwrap() {}
+    history.compact_results(history.last(), now).await.unwrap();
+    while history.summarize(now).await.unwrap() {}
     for monitor in 0..MONITORS {
         let read = |results_from| {
             let span = SteppedSpan {
@@ -494,8 +494,8 @@ async fn the_child_creates_and_drops_tables_until_it_is_killed() {
         history.flush_buffers().await.unwrap();
         // The first pass creates the table of the hour. The second merges and drops it.
         for now in [at + HOUR / 2, at + HOUR * 2] {
-            history.seal(no, now).await.unwrap();
-            while history.summarise(now).await.unwrap() {}
+            history.compact_results(no, now).await.unwrap();
+            while history.summarize(now).await.unwrap() {}
         }
         let oldest = at - GROUP_INTERVAL * GROUPS_KEPT;
         history.drop_before(oldest).await.unwrap();

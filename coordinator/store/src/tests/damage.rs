@@ -13,7 +13,7 @@ use super::fixture::{copy, files_below, open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::disk_history::HistoryStore;
 use crate::open::{create_atomically, open_allowing_missing_history};
-use crate::{Change, DataDir, HistoryNo, OpenError, Opened, Plain, ResultQuery, SEAL_AGE};
+use crate::{COMPACTION_AGE, Change, DataDir, HistoryNo, OpenError, Opened, Plain, ResultQuery};
 
 const COMMITS: u64 = 20;
 
@@ -33,10 +33,10 @@ async fn populated_directory() -> tempfile::TempDir {
         ];
         stores.state.commit(changes).await.unwrap();
     }
-    let later = DAY_START + Duration::from_mins(5) + SEAL_AGE;
+    let later = DAY_START + Duration::from_mins(5) + COMPACTION_AGE;
     stores
         .history
-        .seal(HistoryNo(COMMITS), later)
+        .compact_results(HistoryNo(COMMITS), later)
         .await
         .unwrap();
     let pings = (1..=COMMITS).map(|n| samples::stored_ping(1, n, n));
@@ -220,7 +220,7 @@ async fn a_missing_history_is_replaced_only_on_request_and_the_state_is_kept() {
     let Opened { stores, state } = reset.unwrap();
     assert_eq!(state.epoch, new_epoch());
     assert_eq!((state.monitors.len(), state.incidents.len()), (20, 20));
-    assert_eq!((state.applied, state.pinged), (HistoryNo(0), 0));
+    assert_eq!((state.applied, state.last_applied_ping), (HistoryNo(0), 0));
     let group = [samples::up(1, 1, DAY_START)];
     let no = stores.history.append(&group).await.unwrap();
     let applied = vec![Change::SetApplied(no)];

@@ -8,7 +8,7 @@ use futures_util::TryStreamExt;
 use vigilmon_common::id::Epoch;
 use vigilmon_common::response_times::HOUR;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Marked, Span};
+use vigilmon_common::uptime::{MarkState, Span, UptimeMark};
 
 use super::fixture::{files_below, open_directory, opened};
 use super::samples::{self, DAY_START};
@@ -38,9 +38,15 @@ async fn populated_directory() -> (tempfile::TempDir, DataDir) {
         let monitor = Change::PutMonitor(Box::new(samples::monitor(1)));
         let changes = vec![monitor, Change::SetApplied(no)];
         stores.state.commit(changes).await.unwrap();
-        history.seal(no, start_of(hour + 2)).await.unwrap();
-        let what = Marked::Running;
-        history.mark(&[Mark { what, from, to }]).await.unwrap();
+        history
+            .compact_results(no, start_of(hour + 2))
+            .await
+            .unwrap();
+        let state = MarkState::Running;
+        history
+            .mark(&[UptimeMark { state, from, to }])
+            .await
+            .unwrap();
     }
     stores.close().await.unwrap();
     FjallTables::open(&data.history())
@@ -115,7 +121,7 @@ async fn a_damaged_block_fails_only_the_queries_that_read_it() {
     stores.history.append(&[result]).await.unwrap();
 
     // Housekeeping cannot skip the block.
-    assert!(stores.history.summarise(start_of(24)).await.is_err());
+    assert!(stores.history.summarize(start_of(24)).await.is_err());
     assert!(stores.failure().is_some());
 }
 
@@ -123,7 +129,7 @@ async fn a_damaged_block_fails_only_the_queries_that_read_it() {
 async fn damaged_summaries_fail_only_the_backup() {
     let (_directory, data) = populated_directory().await;
     let stores = opened(&data).await.unwrap().stores;
-    while stores.history.summarise(start_of(24)).await.unwrap() {}
+    while stores.history.summarize(start_of(24)).await.unwrap() {}
     stores.close().await.unwrap();
     let month = Table::Month(month_of(DAY_START));
     FjallTables::open(&data.history()).unwrap().flush(month);
@@ -175,7 +181,7 @@ async fn recovery_drops_exactly_the_damaged_files_and_saves_the_originals() {
         let is_kept = |hour: &u32| damage.iter().all(|(damaged, _)| *damaged != *hour as usize);
         let kept = Vec::from_iter((0..HOURS).filter(is_kept));
         assert_eq!(hours(&stores, 0, HOURS).await.unwrap(), kept, "{damage:?}");
-        while stores.history.summarise(start_of(24)).await.unwrap() {}
+        while stores.history.summarize(start_of(24)).await.unwrap() {}
         let saved = contents(&data.path().join("before-recovery"));
         assert!(saved.iter().any(|(_, bytes)| *bytes == original));
     }

@@ -24,7 +24,7 @@ pub(super) struct Fixture {
 
 enum Backend {
     Memory,
-    Disk { data: DataDir, _folder: TempDir },
+    Disk { data: DataDir, _directory: TempDir },
     Postgres(Database),
 }
 
@@ -80,7 +80,7 @@ impl Fixture {
             stores: opened(&data).await.unwrap().stores,
             backend: Backend::Disk {
                 data,
-                _folder: directory,
+                _directory: directory,
             },
         }
     }
@@ -110,8 +110,8 @@ impl Fixture {
     }
 
     /// Summarises all hours that are old enough.
-    pub(super) async fn summarise(&self, now: Time) {
-        while self.stores.history.summarise(now).await.unwrap() {}
+    pub(super) async fn summarize(&self, now: Time) {
+        while self.stores.history.summarize(now).await.unwrap() {}
     }
 
     pub(super) async fn state(&self) -> State {

@@ -30,21 +30,24 @@ async fn a_month_of_results_leaves_the_state_as_small_as_before() {
             no = history.append(&group).await.unwrap();
             // Short-lived state: an outbox entry, a pending audit entry and the applied position.
             let changes = vec![
-                Change::PutRow(Box::new(samples::row(hour))),
+                Change::PutOutboxEntry(Box::new(samples::outbox_entry(hour))),
                 Change::Record(HistoryRecord::Audit(samples::audit(no.0))),
                 Change::SetApplied(no),
             ];
             state.commit(changes).await.unwrap();
-            state.commit(vec![Change::RemoveRow(hour)]).await.unwrap();
+            state
+                .commit(vec![Change::RemoveOutboxEntry(hour)])
+                .await
+                .unwrap();
         }
         fixture.stores.settle().await.unwrap();
-        history.seal(no, day + DAY + DAY).await.unwrap();
-        fixture.summarise(day + DAY + DAY).await;
+        history.compact_results(no, day + DAY + DAY).await.unwrap();
+        fixture.summarize(day + DAY + DAY).await;
         history.drop_before(day - DAY * 6).await.unwrap();
     }
     let size = state.size().await.unwrap();
     assert!(size < STATE_MAX, "the state has {size} bytes");
-    assert!(fixture.state().await.rows.is_empty());
+    assert!(fixture.state().await.outbox.is_empty());
     assert!(history.replay(HistoryNo(0), 1).await.unwrap().is_empty());
     let query = ResultQuery {
         monitor: samples::monitor_id(3),

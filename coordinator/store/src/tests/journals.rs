@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use vigilmon_common::id::{Epoch, ProjectId};
 use vigilmon_common::response_times::HOUR;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Marked};
+use vigilmon_common::uptime::{MarkState, UptimeMark};
 
 use super::fixture::{copy, open_directory, opened};
 use super::samples::{self, DAY_START};
@@ -38,8 +38,11 @@ async fn work(stores: &Stores, rounds: RangeInclusive<u32>) {
         let seq = history.last_ping() + 1;
         let pings = vec![samples::stored_ping(1, seq, seq)];
         history.append_pings(pings, Vec::new()).await.unwrap();
-        let (what, to) = (Marked::Running, Some(from + HOUR));
-        history.mark(&[Mark { what, from, to }]).await.unwrap();
+        let (state, to) = (MarkState::Running, Some(from + HOUR));
+        history
+            .mark(&[UptimeMark { state, from, to }])
+            .await
+            .unwrap();
         let audit = Change::Record(HistoryRecord::Audit(samples::audit(round.into())));
         let changes = vec![audit, Change::SetApplied(no), Change::SetPinged(seq)];
         stores.state.commit(changes).await.unwrap();

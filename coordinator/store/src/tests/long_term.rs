@@ -5,7 +5,7 @@ use vigilmon_common::id::{Epoch, ProjectId};
 use vigilmon_common::response_times::HOUR;
 use vigilmon_common::storage::retention::{INCIDENTS_RECENT, Retention};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Marked, Span};
+use vigilmon_common::uptime::{MarkState, Span, UptimeMark};
 
 use super::fixture::{Fixture, open_directory};
 use super::samples::{self, DAY_START};
@@ -54,15 +54,15 @@ async fn back_up_and_restore(fixture: Fixture) {
     });
     history.record(large.collect()).await.unwrap();
     let now = DAY_START + HOUR * 24;
-    let running = Mark {
-        what: Marked::Running,
+    let running = UptimeMark {
+        state: MarkState::Running,
         from: DAY_START,
         to: Some(DAY_START + HOUR),
     };
     history.mark(&[running]).await.unwrap();
     let no = history.append(&[samples::up(1, 1, DAY_START)]).await;
-    history.seal(no.unwrap(), now).await.unwrap();
-    fixture.summarise(now).await;
+    history.compact_results(no.unwrap(), now).await.unwrap();
+    fixture.summarize(now).await;
     let pending = records(1).into_iter().map(Change::Record).collect();
     fixture.stores.state.commit(pending).await.unwrap();
 

@@ -12,7 +12,7 @@ use vigilmon_common::notify::SERVICES;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::response_times::{HOUR, Points, Timing, summarise};
+use vigilmon_common::response_times::{HOUR, Points, Timing, summarize};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run, StepResult};
 use vigilmon_common::time::Time;
 
@@ -30,7 +30,7 @@ fn timing(RegionResult { region, result }: &RegionResult) -> Timing {
         region: region.clone(),
         started: result.started,
         outcome: result.outcome.kind(),
-        took: result.took,
+        duration: result.duration,
         phases: result.phases,
     }
 }
@@ -73,9 +73,9 @@ prop_compose! {
         name in ".{0,20}",
         outcome in prop::option::of(outcomes().prop_map(|it| it.kind())),
         status_code in prop::option::of(any::<u16>()),
-        took in prop::option::of(spans()),
+        duration in prop::option::of(spans()),
     ) -> StepResult {
-        StepResult { name, outcome, status_code, took }
+        StepResult { name, outcome, status_code, duration }
     }
 }
 
@@ -108,7 +108,7 @@ fn observations() -> impl Strategy<Value = Observation> {
 }
 
 fn runs() -> impl Strategy<Value = Run> {
-    let on_demand = (any::<u64>(), any::<u32>()).prop_map(|(nonce, n)| Run::Asked { nonce, n });
+    let on_demand = (any::<u64>(), any::<u32>()).prop_map(|(nonce, n)| Run::OnDemand { nonce, n });
     prop_oneof![times().prop_map(Run::Slot), on_demand]
 }
 
@@ -118,7 +118,7 @@ prop_compose! {
         run in runs(),
         check_hash in any::<u64>(),
         started in times(),
-        (took, lateness) in (spans(), spans()),
+        (duration, lateness) in (spans(), spans()),
         outcome in outcomes(),
         phases in prop::array::uniform5(prop::option::of(spans())),
         observation in prop::option::weighted(0.2, observations()),
@@ -130,9 +130,9 @@ prop_compose! {
                 monitor: samples::monitor_id(monitor),
                 agent: samples::agent_id(agent),
                 run,
-                meaning: CheckHash(check_hash),
+                check_hash: CheckHash(check_hash),
                 started,
-                took,
+                duration,
                 lateness,
                 outcome,
                 phases: Phases { dns, connect, tls, first_byte, transfer },
@@ -173,7 +173,7 @@ proptest! {
     #[test]
     fn summaries_round_trip(all in prop::collection::vec(any_result(), 0..40)) {
         let mut points = Points::new();
-        summarise(all.iter().map(timing).collect(), HOUR, &mut points);
+        summarize(all.iter().map(timing).collect(), HOUR, &mut points);
         let regions: BTreeMap<_, _> = points.into_iter().map(|((region, _), s)| (region, s)).collect();
         let bytes = summaries::encode(regions.iter());
         let read = summaries::decode(&bytes).unwrap();
@@ -207,11 +207,11 @@ proptest! {
     #[test]
     fn strings_numbers_and_times_round_trip(
         text in ".{0,60}", n in any::<u64>(), at in times(), until in prop::option::of(times()),
-        took in spans(),
+        duration in spans(),
     ) {
         let audit = AuditEntry { place: PendingId { commit: CommitNo(n), place: 1 }, at, actor: text.clone(), detail: text.clone(), ..samples::audit(1) };
         prop_assert_eq!(record::decode::<AuditEntry>(&record::encode(&audit)).unwrap(), audit);
-        let delivery = DeliveryRecord { row: n, at, took, detail: text.clone(), ..samples::delivery(1, 1) };
+        let delivery = DeliveryRecord { entry_id: n, at, duration, detail: text.clone(), ..samples::delivery(1, 1) };
         prop_assert_eq!(record::decode::<DeliveryRecord>(&record::encode(&delivery)).unwrap(), delivery);
         let agent = AgentRecord { last_seen: at, revoked_at: until, revision: n, build: text.clone(), ..samples::agent(2) };
         prop_assert_eq!(record::decode::<AgentRecord>(&record::encode(&agent)).unwrap(), agent);

@@ -6,8 +6,8 @@ use std::time::Duration;
 use vigilmon_common::annotations::AnnotationsDraft;
 use vigilmon_common::decide::{Durable, Flapping, LastStatus, Status};
 use vigilmon_common::heartbeat::{
-    self, Downtime, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatDraft, KeptBody, LastPing, Method,
-    OpenRun, Ping, PingToken, Signal, Unobserved,
+    self, Downtime, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatDraft, LastPing, Method, OpenRun,
+    Ping, PingToken, Signal, StoredBody, Unobserved,
 };
 use vigilmon_common::id::{
     AgentId, ChannelId, Epoch, IncidentId, MonitorId, RouteId, SilenceId, StatusPageId, TokenId,
@@ -15,16 +15,18 @@ use vigilmon_common::id::{
 };
 use vigilmon_common::incident::{
     AgentEvidence, Confirmation, Dependencies, Evidence, Hold, HoldPhase, Incident, IncidentLog,
-    IncidentStatus, Latest, MonitorFacts, NotifiedChannel, RegionEvidence, Resolution, Scheduled,
-    ScheduledKind, ScheduledRow, Scope, Subject, Transition, TransitionKind, UpSpans, VoteState,
+    IncidentStatus, Latest, MonitorDetails, NotifiedChannel, RegionEvidence, Resolution, Scheduled,
+    ScheduledEntry, ScheduledKind, Scope, Subject, Transition, TransitionKind, UpSpans, VoteState,
 };
 use vigilmon_common::maintenance::{FormerIdentity, Record, Revision};
-use vigilmon_common::monitor::draft::{HttpDraft, Known, MonitorDraft};
+use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft, ValidationContext};
 use vigilmon_common::monitor::{CheckHash, Monitor, Severity};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step};
 use vigilmon_common::notify::label_matchers::LabelMatchers;
-use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowState, RowSubject};
+use vigilmon_common::notify::outbox::{
+    OutboxEntry, OutboxEntryState, OutboxEntrySubject, Purpose, Recipients,
+};
 use vigilmon_common::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
@@ -33,12 +35,12 @@ use vigilmon_common::status_page::{
     Accent, Language, Logo, PageEntry, PasswordHash, Post, PostStatus, Slug, StatusPage,
 };
 use vigilmon_common::time::Time;
-use vigilmon_common::warning::{DegradedWarning, Warned};
+use vigilmon_common::warning::{DegradedWarning, WarningHistory};
 
 use crate::{
     AgentRecord, AgentTokenRecord, ApiTokenRecord, AssignmentSpan, AuditEntry, CommitNo,
-    DeliveryRecord, DeliveryResult, KeptMessage, PendingId, PingKeyRecord, RefusalRecord,
-    RegionRecord, RegionResult, Role, StoredPing,
+    DeliveryRecord, DeliveryResult, PendingId, PingKeyRecord, RegionRecord, RegionResult,
+    RejectedRecipientRecord, Role, StoredMessage, StoredPing,
 };
 
 /// 2026-03-01 00:00 UTC.
@@ -111,7 +113,7 @@ pub(crate) fn monitor(n: u64) -> Monitor {
     };
     Monitor {
         id: monitor_id(n),
-        spec: draft.check(&Known::default()).unwrap(),
+        spec: draft.check(&ValidationContext::default()).unwrap(),
         paused: n % 2 == 1,
         created_at: DAY_START,
         updated_at: DAY_START + Duration::from_millis(n),
@@ -131,8 +133,8 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
         outcome: Some(OutcomeKind::Down),
         reason: Some(reason()),
         age: Duration::from_millis(1234),
-        run_started: Some(DAY_START),
-        run_length: 3,
+        streak_started_at: Some(DAY_START),
+        streak_length: 3,
         trace: Some(std::sync::Arc::new(vigilmon_common::trace::CheckTrace {
             address: Some(([192, 0, 2, 1], 443).into()),
             status: Some(503),
@@ -151,12 +153,12 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             rule: "2 of 3 regions see it down".to_owned(),
             policy: "majority".to_owned(),
             required: 2,
-            otherwise: "one of them seeing it up".to_owned(),
+            counterfactual: "one of them seeing it up".to_owned(),
             regions: vec![RegionEvidence {
                 region: region(0),
-                standing: VoteState::Failing,
+                vote_state: VoteState::Failing,
                 confirmed: true,
-                because: String::new(),
+                no_vote_reason: String::new(),
                 agents: vec![agent],
             }],
             heartbeat: None,
@@ -167,7 +169,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
         scope: Scope::Global,
         severity: Severity::Critical,
         status: IncidentStatus::Resolved,
-        subject: Subject::Monitor(MonitorFacts {
+        subject: Subject::Monitor(MonitorDetails {
             id: monitor_id(n),
             name: format!("monitor {n}"),
             kind: "http".to_owned(),
@@ -177,7 +179,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             project: Default::default(),
             annotations: annotations().check(&mut Problems::none()),
         }),
-        named: vec![region(0), region(1)],
+        affected_regions: vec![region(0), region(1)],
         reason: reason(),
         started_at: DAY_START,
         decided_at: DAY_START + Duration::from_secs(n),
@@ -218,12 +220,12 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
                 )]
                 .into(),
             },
-            rows: [
+            entries: [
                 ScheduledKind::Held,
                 ScheduledKind::Step,
                 ScheduledKind::Reminder(3),
             ]
-            .map(|kind| ScheduledRow {
+            .map(|kind| ScheduledEntry {
                 id: n,
                 channel: channel_id(1),
                 kind,
@@ -265,7 +267,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             )],
             since: Some(DAY_START + Duration::from_secs(n + 90)),
         }),
-        told: vec![NotifiedChannel {
+        notified: vec![NotifiedChannel {
             channel: channel_id(1),
             events: vec!["opened".to_owned()],
             opened: true,
@@ -298,22 +300,22 @@ pub(super) fn durable(n: u64, open: Option<Incident>) -> Durable {
         }),
         muted_regions: vec![region(1)],
         recovered: vec![region(2)],
-        said: Some(LastStatus {
+        last_status: Some(LastStatus {
             status: Status::Degraded,
             since: DAY_START,
         }),
         flapping: Flapping {
             changes: vec![Time::from_secs(1), Time::from_secs(2)],
-            told_at: Some(Time::from_secs(3)),
+            notified_at: Some(Time::from_secs(3)),
             held_since: Some(Time::from_secs(4)),
         },
-        warned: Warned {
+        warned: WarningHistory {
             degraded: Some(DegradedWarning {
                 id: WarningId::from_bytes([4; 16]),
                 seq: 2,
                 since: DAY_START,
                 severity: Severity::Warning,
-                told: vec![channel_id(1), channel_id(2)],
+                notified: vec![channel_id(1), channel_id(2)],
             }),
             certificates: vec![(DAY_START, Duration::from_secs(86_400 * n))],
         },
@@ -346,7 +348,7 @@ pub(crate) fn heartbeat(n: u64) -> Heartbeat {
     };
     Heartbeat {
         id: monitor_id(n),
-        spec: draft.check(&Known::default()).unwrap(),
+        spec: draft.check(&ValidationContext::default()).unwrap(),
         paused: is_period,
         created_at: DAY_START,
         updated_at: DAY_START + Duration::from_millis(n),
@@ -378,7 +380,7 @@ pub(super) fn heartbeat_durable(n: u64, open: Option<Incident>) -> heartbeat::Du
         last_success: Some(DAY_START + Duration::from_secs(1)),
         since: Some(DAY_START + Duration::from_secs(2)),
         anchor: Some(DAY_START + Duration::from_secs(3)),
-        moved: Duration::from_millis(4567),
+        deadline_extension: Duration::from_millis(4567),
         downtime: Some(downtime),
         unobserved: Some(Unobserved {
             due: DAY_START + Duration::from_secs(4),
@@ -389,33 +391,33 @@ pub(super) fn heartbeat_durable(n: u64, open: Option<Incident>) -> heartbeat::Du
                 rid: Some("run-1".into()),
                 n: 998,
                 end_may_be_lost: true,
-                told: true,
+                is_reported: true,
                 started: DAY_START,
-                spared: Duration::from_millis(31_000),
+                extra_grace: Duration::from_millis(31_000),
                 overrun: true,
             },
             OpenRun {
                 rid: None,
                 n: 1000,
                 end_may_be_lost: false,
-                told: false,
+                is_reported: false,
                 started: DAY_START + Duration::from_secs(5),
-                spared: Duration::ZERO,
+                extra_grace: Duration::ZERO,
                 overrun: false,
             },
         ],
         last_run: Some(Duration::from_millis(1234)),
         never_finished: 9,
-        given_up: vec![990, 995],
+        abandoned_starts: vec![990, 995],
         early_ends: Some(Box::new(EarlyEnds(vec![EarlyEnd {
             rid: "quick".into(),
             at: DAY_START,
             started: true,
         }]))),
-        last_verdict: Some(DAY_START),
+        last_finished_at: Some(DAY_START),
         version: 4,
         muted: true,
-        bodies: vec![KeptBody {
+        bodies: vec![StoredBody {
             seq: n,
             n: 1000 + n,
             size: 10_000,
@@ -469,13 +471,13 @@ pub(super) fn ping_key() -> PingKeyRecord {
     }
 }
 
-pub(super) fn row(n: u64) -> OutboxEntry {
+pub(super) fn outbox_entry(n: u64) -> OutboxEntry {
     OutboxEntry {
         id: n,
         key: format!("key-{n}"),
         subject: match n % 5 {
-            4 => RowSubject::Warning(WarningId::from_bytes([4; 16])),
-            _ => RowSubject::Incident(incident_id(n)),
+            4 => OutboxEntrySubject::Warning(WarningId::from_bytes([4; 16])),
+            _ => OutboxEntrySubject::Incident(incident_id(n)),
         },
         seq: 2,
         channel: channel_id(n),
@@ -490,7 +492,7 @@ pub(super) fn row(n: u64) -> OutboxEntry {
         created_at: DAY_START,
         attempts: 3,
         next_at: DAY_START + Duration::from_secs(5),
-        state: RowState::Sent(DAY_START),
+        state: OutboxEntryState::Sent(DAY_START),
         fallback: Some(channel_id(n + 2)),
         fell_back: true,
         first_failed_at: Some(DAY_START),
@@ -601,7 +603,7 @@ pub(crate) fn status_page(n: u64) -> StatusPage {
         subscriptions: true,
         notify_after: Duration::ZERO,
         password: Some(PasswordHash::new("$argon2id$page".to_owned())),
-        posted: 7,
+        last_post_number: 7,
         created_at: DAY_START,
         version: 3,
         project: Default::default(),
@@ -680,9 +682,9 @@ pub(crate) fn up(monitor: u64, agent: u64, started: Time) -> RegionResult {
             monitor: monitor_id(monitor),
             agent: agent_id(agent),
             run: Run::Slot(started),
-            meaning: CheckHash(monitor),
+            check_hash: CheckHash(monitor),
             started,
-            took: Duration::from_micros(1234),
+            duration: Duration::from_micros(1234),
             lateness: Duration::from_micros(10),
             outcome: Outcome::Up,
             phases: Phases {
@@ -700,7 +702,7 @@ pub(crate) fn up(monitor: u64, agent: u64, started: Time) -> RegionResult {
 /// A `Down` result of an on-demand check, with a complete observation.
 pub(super) fn down(monitor: u64, agent: u64, started: Time) -> RegionResult {
     let mut failed = up(monitor, agent, started);
-    failed.result.run = Run::Asked {
+    failed.result.run = Run::OnDemand {
         nonce: monitor,
         n: 1,
     };
@@ -736,25 +738,25 @@ pub(crate) fn audit(n: u64) -> AuditEntry {
 
 pub(crate) fn delivery(n: u64, channel: u64) -> DeliveryRecord {
     DeliveryRecord {
-        row: n,
+        entry_id: n,
         key: format!("key-{n}"),
         channel: channel_id(channel),
         incident: Some(incident_id(n)),
         event: "incident.opened".to_owned(),
         attempt: 1,
         at: DAY_START + Duration::from_secs(n),
-        took: Duration::from_micros(4567),
+        duration: Duration::from_micros(4567),
         result: DeliveryResult::Failed,
         detail: "500 Internal Server Error".to_owned(),
         subject: "DOWN: api.example.com/health".to_owned(),
-        message: Some(KeptMessage {
+        message: Some(StoredMessage {
             seq: 1,
             copy_of: Some(channel_id(n + 1)),
             body: "{}".to_owned(),
             region_names: BTreeMap::from([(region(1), "Here".to_owned())]),
         }),
         receiver: Some("ops@example.com".to_owned()),
-        refusals: vec![RefusalRecord {
+        rejected_recipients: vec![RejectedRecipientRecord {
             receiver: "gone@example.com".to_owned(),
             detail: "550 User unknown".to_owned(),
             is_final: true,

@@ -4,7 +4,7 @@ use std::fs;
 use std::net::{IpAddr, SocketAddr};
 
 use url::Url;
-use vigilmon_common::server_names::{self, Known, NAMES_MAX};
+use vigilmon_common::server_names::{self, NAMES_MAX, NameCandidates};
 use vigilmon_runtime::environment;
 
 /// The hostname for the next boot, on Linux.
@@ -17,8 +17,8 @@ const HOSTS_FILE: &str = "/etc/hosts";
 pub fn server_names(listen: SocketAddr, public_url: &Url, configured: &[String]) -> Vec<String> {
     let mut host_names = host_names();
     host_names.extend(super::own_names(listen, None));
-    let chosen = server_names::choose(&Known {
-        given: configured.to_vec(),
+    let chosen = server_names::choose(&NameCandidates {
+        configured: configured.to_vec(),
         public_host: public_url.host_str().map(str::to_owned),
         host_names,
         addresses: addresses(),

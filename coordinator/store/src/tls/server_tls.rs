@@ -35,7 +35,7 @@ pub enum CertificateError {
     Key(InvalidPem),
     /// The key does not match the certificate, or their type is unsupported.
     #[error("{} and {} are not a valid certificate and key pair: {error}", .cert.display(), .key.display())]
-    Misfit {
+    KeyMismatch {
         cert: PathBuf,
         key: PathBuf,
         error: rustls::Error,
@@ -56,7 +56,7 @@ impl CertificateError {
                 "specify a PEM certificate chain, with the server certificate first"
             }
             Self::Key(_) => "specify the certificate's private key as unencrypted PEM",
-            Self::Misfit { .. } => "specify a certificate and its matching private key",
+            Self::KeyMismatch { .. } => "specify a certificate and its matching private key",
         }
     }
 }
@@ -105,7 +105,7 @@ impl Certificate {
         let private = tls::read(key)
             .and_then(|pem| tls::private_key(&pem, &key.display().to_string()))
             .map_err(CertificateError::Key)?;
-        build(chain, private).map_err(|error| CertificateError::Misfit {
+        build(chain, private).map_err(|error| CertificateError::KeyMismatch {
             cert: cert.to_owned(),
             key: key.to_owned(),
             error,
@@ -270,7 +270,7 @@ mod tests {
         Certificate::read(&cert, &key).unwrap();
         let mismatch = Certificate::read(&cert, &other).unwrap_err();
         assert!(
-            matches!(mismatch, CertificateError::Misfit { .. }),
+            matches!(mismatch, CertificateError::KeyMismatch { .. }),
             "{mismatch}"
         );
         assert!(mismatch.to_string().contains("other.pem"), "{mismatch}");

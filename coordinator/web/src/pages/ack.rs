@@ -10,7 +10,7 @@ use axum::response::{Html, IntoResponse, Response};
 use vigilmon_api::api::Viewer;
 use vigilmon_api::api::access::ack::{AckLink, LinkError};
 use vigilmon_common::incident::{Incident, IncidentStatus};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_common::time::Time;
 
@@ -81,7 +81,7 @@ pub(super) async fn page(State(pages): State<Pages>, Path(token): Path<String>) 
     render_page(&pages, pages.ack_links.verify(&token).await)
 }
 
-pub(super) async fn press(
+pub(super) async fn submit(
     State(pages): State<Pages>,
     Path(token): Path<String>,
     headers: HeaderMap,

@@ -10,7 +10,7 @@ use vigilmon_api::api;
 use vigilmon_api::api::{Admin, AgentView, Resources, Viewer};
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::name::Region;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::project::Project;
 use vigilmon_common::time::Time;
 use vigilmon_proto::{convert, v1};
@@ -195,9 +195,9 @@ fn verdict(regions: &[RegionCard], shared: usize) -> (&'static str, String) {
     let total = agents.clone().count();
     let connected = agents.clone().filter(|agent| agent.is_connected).count();
     let impaired = agents.filter(|it| it.state < AgentState::Connected).count();
-    let all = counted(total, "agent");
+    let all = pluralize(total, "agent");
     match total {
-        0 if shared > 0 => ("unknown", counted(shared, "shared region")),
+        0 if shared > 0 => ("unknown", pluralize(shared, "shared region")),
         0 => ("unknown", "No agents yet".to_owned()),
         _ if connected < total => ("degraded", format!("{connected} of {all} connected")),
         _ if impaired > 0 => (
@@ -276,7 +276,7 @@ impl Fleet<'_> {
             summary: match connected {
                 0 if rows.is_empty() && monitors == 0 => String::new(),
                 0 => "no agents connected, so this region cannot vote".to_owned(),
-                count => format!("{} connected", counted(count, "agent")),
+                count => format!("{} connected", pluralize(count, "agent")),
             },
             worst: match rows.first() {
                 _ if connected == 0 && monitors > 0 => AgentState::Disconnected,
@@ -302,7 +302,7 @@ impl Fleet<'_> {
             since: record
                 .revoked_at
                 .map_or(HtmlTime::ongoing(agent.since), HtmlTime::ago),
-            monitors: counted(agent.monitors, "monitor"),
+            monitors: pluralize(agent.monitors, "monitor"),
             build: record.build.clone(),
             peer_address: self.admin.and_then(|admin| admin.peer_address(agent)),
             load: load(agent).unwrap_or_default(),
@@ -327,7 +327,7 @@ fn load(agent: &AgentView) -> Option<String> {
         load += &format!(", {} skipped", health.skipped);
     }
     if health.unacked >= BACKLOG_MIN {
-        load += &format!(", {} not yet stored", counted(health.unacked, "result"));
+        load += &format!(", {} not yet stored", pluralize(health.unacked, "result"));
     }
     Some(load)
 }

@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use vigilmon_api::api;
 use vigilmon_api::api::{ApiError, Editor};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_proto::{convert, v1};
 
 use crate::pages::components::code_spans::CodeSpans;
@@ -53,7 +53,7 @@ impl Steps {
         let others = Some(total - listed.len()).filter(|it| *it > 0);
         Self {
             listed,
-            unlisted: others.map(|it| counted(it, "more object")),
+            unlisted: others.map(|it| pluralize(it, "more object")),
         }
     }
 }

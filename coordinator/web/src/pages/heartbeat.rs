@@ -191,7 +191,7 @@ impl PageData {
         }
         let recent_incidents = ctx.incidents_behind(Some(id), None, false, listed).await?;
         // This takes the directory's lock too.
-        let uptimes = ctx.uptime_lately(&[id]);
+        let uptimes = ctx.recent_uptimes(&[id]);
         let uptime = uptime::figures(uptimes.get(&id), heartbeat.created_at, ctx.now());
         let directory = ctx.resources();
         let incidents = recent_incidents
@@ -219,12 +219,12 @@ fn build_page(
     now: Time,
 ) -> HeartbeatPage {
     let spec = &heartbeat.spec;
-    let former = heartbeat.tokens.iter().filter(|token| token.is_good(now));
+    let former = heartbeat.tokens.iter().filter(|token| token.is_valid(now));
     let former_until = former.filter_map(|token| token.until).max();
     let view = &data.view;
     let is_running =
         view.status == HeartbeatStatus::Up && !view.runs.is_empty() && view.unobserved.is_none();
-    let marks = marks(&data.pings, &view.given_up);
+    let marks = marks(&data.pings, &view.abandoned_starts);
     let gaps = ping_gaps(
         heartbeat,
         &data.pings,

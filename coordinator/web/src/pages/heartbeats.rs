@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::State;
-use vigilmon_api::api::{Resources, UptimeLately, Viewer};
+use vigilmon_api::api::{RecentUptimes, Resources, Viewer};
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatStatus, StatusSummary, View};
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 
 use super::{Frame, PageResult, Pages, RenderMode};
 use crate::pages::alerts::silences::Silences;
@@ -54,7 +54,7 @@ pub(super) fn summary(counts: &Counts) -> Option<Summary> {
     let parts = [3, 0, 1, 2, 4].map(|place| (STATUSES[place], counts[place]));
     Some(Summary {
         status: STATUSES[worst],
-        total: counted(counts.iter().sum::<usize>(), "heartbeat"),
+        total: pluralize(counts.iter().sum::<usize>(), "heartbeat"),
         parts: parts.into_iter().filter(|(_, count)| *count > 0).collect(),
     })
 }
@@ -137,7 +137,7 @@ pub(super) async fn page(
     let selected = select(&ctx.resources(), &ctx.heartbeat_statuses().read(), &filter);
     let ids = selected.ids.clone();
     let views = ctx.heartbeat_views(Some(ids)).await?;
-    let uptimes = ctx.uptime_lately(&selected.ids);
+    let uptimes = ctx.recent_uptimes(&selected.ids);
     let list_controls = ListControls::new(&filter, &selected);
     let page = HeartbeatsPage {
         silences: Silences::active(&ctx, None),
@@ -206,7 +206,7 @@ pub(super) fn verdict(
 fn rows(
     directory: &Resources,
     views: &HashMap<MonitorId, View>,
-    uptimes: &HashMap<MonitorId, UptimeLately>,
+    uptimes: &HashMap<MonitorId, RecentUptimes>,
     ids: &[MonitorId],
 ) -> Vec<Row> {
     let row = |id: &MonitorId| {
@@ -216,7 +216,7 @@ fn rows(
     ids.iter().filter_map(row).collect()
 }
 
-fn row(heartbeat: &Heartbeat, view: &View, uptimes: Option<&UptimeLately>) -> Row {
+fn row(heartbeat: &Heartbeat, view: &View, uptimes: Option<&RecentUptimes>) -> Row {
     Row {
         id: heartbeat.id.to_string(),
         name: heartbeat.spec.name.to_string(),

@@ -20,7 +20,7 @@ use vigilmon_common::incident::{
 use vigilmon_common::incoming;
 use vigilmon_common::matcher::label_texts;
 use vigilmon_common::monitor::display_target;
-use vigilmon_common::notify::matching::{self, Case, Silenced};
+use vigilmon_common::notify::matching::{self, MatchInput, Silenced};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::time::Time;
@@ -58,7 +58,7 @@ struct TimelineEntry {
 /// The evidence for a transition.
 struct EvidenceView {
     rule: String,
-    otherwise: String,
+    counterfactual: String,
     votes: Vec<VoteRow>,
     heartbeat: Option<HeartbeatEvidenceView>,
 }
@@ -284,7 +284,10 @@ fn build_page(
         }
         Subject::System(facts) => (None, String::new(), facts.affected.clone()),
     };
-    let regions = incident.named.iter().map(|r| directory.display_name(r));
+    let regions = incident
+        .affected_regions
+        .iter()
+        .map(|r| directory.display_name(r));
     IncidentPage {
         frame,
         id: incident.id.to_string(),
@@ -390,7 +393,7 @@ fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, H
             .collect();
         (format!("{silence}{channels}"), HtmlTime::at(until))
     };
-    let case = Case::of(incident);
+    let case = MatchInput::of(incident);
     matching::silences(&case, routing, now)
         .filter(|_| incident.is_open())
         .map(shown)
@@ -415,14 +418,14 @@ const fn class(kind: TransitionKind) -> &'static str {
 
 fn evidence_view(evidence: &Evidence, directory: &Resources) -> EvidenceView {
     let row = |region: &RegionEvidence| VoteRow {
-        vote: vote(region.standing),
+        vote: vote(region.vote_state),
         name: directory.display_name(&region.region),
         confirmed: region.confirmed,
         vote_details: vote_details(region, directory),
     };
     EvidenceView {
         rule: evidence.rule.clone(),
-        otherwise: evidence.otherwise.clone(),
+        counterfactual: evidence.counterfactual.clone(),
         votes: evidence.regions.iter().map(row).collect(),
         heartbeat: evidence
             .heartbeat
@@ -451,7 +454,7 @@ fn vote_details(region: &RegionEvidence, directory: &Resources) -> Vec<String> {
             (None, Some(outcome)) => outcome.as_str().to_owned(),
             (None, None) => return "no results yet".to_owned(),
         };
-        let run = match agent.run_length {
+        let run = match agent.streak_length {
             0 | 1 => String::new(),
             length => format!(", {length} in a row"),
         };
@@ -461,8 +464,10 @@ fn vote_details(region: &RegionEvidence, directory: &Resources) -> Vec<String> {
         };
         format!("{prefix}{result} · {} old{run}", format_duration(agent.age))
     };
-    let because = (!region.because.is_empty()).then(|| region.because.clone());
-    let lines = because.into_iter().chain(region.agents.iter().map(line));
+    let no_vote_reason = (!region.no_vote_reason.is_empty()).then(|| region.no_vote_reason.clone());
+    let lines = no_vote_reason
+        .into_iter()
+        .chain(region.agents.iter().map(line));
     let lines: Vec<String> = lines.collect();
     match lines.is_empty() {
         true => vec!["no results yet".to_owned()],
@@ -485,7 +490,7 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
             .map_or_else(|| id.to_string(), |name| name.to_string())
     };
     let waiting = incident
-        .told
+        .notified
         .iter()
         .filter(|notified| !attempted.contains(&notified.channel));
     let waiting = waiting.map(|notified| Delivery {

@@ -8,13 +8,13 @@ use std::time::Duration;
 use askama::Template;
 use axum::extract::State;
 use vigilmon_api::api;
-use vigilmon_api::api::{ApiError, Editor, IncidentPlace, Viewer};
+use vigilmon_api::api::{ApiError, Editor, IncidentCursor, Viewer};
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus, Subject};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::LATELY;
+use vigilmon_common::uptime::UPTIME_PERIODS;
 
 pub(super) use self::row::IncidentRow;
 use self::view::{STATES, View};
@@ -120,7 +120,7 @@ pub(super) async fn page(
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "incidents", "Incidents");
     let view = View::read(&ctx, &params);
-    let cursor = IncidentPlace::read(params.one("behind"));
+    let cursor = IncidentCursor::read(params.one("behind"));
     let mut problems = Problems::none();
     let filter = validate(&ctx, &view, &mut problems).await?;
     let (mut found, mut open, mut open_count) = (Vec::new(), Vec::new(), None);
@@ -153,7 +153,7 @@ pub(super) async fn page(
         count: open_count.filter(|_| state == "open"),
     });
     let chips: Vec<Chip> = chips.collect();
-    let periods = LATELY
+    let periods = UPTIME_PERIODS
         .iter()
         .zip(PERIOD_NAMES)
         .map(|(&(value, _), name)| Period {
@@ -176,7 +176,7 @@ pub(super) async fn page(
             rows: shown.map(|one| IncidentRow::of(one, &directory)).collect(),
             unacknowledged: ids_where(&open, is_unacknowledged).collect(),
             first: cursor.is_none(),
-            after: last.map(|last| view.path(&IncidentPlace::of(last).write())),
+            after: last.map(|last| view.path(&IncidentCursor::of(last).write())),
             view,
         }
     };

@@ -13,8 +13,8 @@ use vigilmon_api::api::uptime::{Report, ReportRow, report};
 use vigilmon_api::api::{Viewer, contains_folded};
 use vigilmon_common::matcher::label_texts;
 use vigilmon_common::name::has_labels;
-use vigilmon_common::notify::unheard::Watched;
-use vigilmon_common::plural::counted;
+use vigilmon_common::notify::unrouted::Watched;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::{Days, Month, RETENTION, Totals, worst_first};
@@ -255,7 +255,7 @@ impl Summary {
             (heartbeats, "heartbeat"),
         ];
         let counts = counts.into_iter().filter(|(count, _)| *count > 0);
-        let subjects: Vec<String> = counts.map(|(count, noun)| counted(count, noun)).collect();
+        let subjects: Vec<String> = counts.map(|(count, noun)| pluralize(count, noun)).collect();
         Self {
             uptime: percent(totals.uptime()),
             is_average: rows.len() > 1,

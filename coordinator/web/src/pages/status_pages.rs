@@ -8,7 +8,7 @@ use askama::Template;
 use axum::extract::State;
 use axum::response::Response;
 use vigilmon_api::api::{PublicPage, Resources, Viewer};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::status_page::{EntryStatus, PublicStatus};
 
 use super::forms::form_page::Link;
@@ -17,7 +17,7 @@ use super::{Frame, Pages, RenderMode};
 mod backdated;
 pub(super) mod form;
 pub(super) mod one;
-mod past;
+mod paging;
 pub(super) mod post_links;
 pub(super) mod posts;
 pub(super) mod selection;
@@ -52,7 +52,7 @@ impl Row {
         );
         let statuses: Vec<_> = all
             .iter()
-            .filter_map(|it| Some(EntryStatus::combined(it)?.standing.status))
+            .filter_map(|it| Some(EntryStatus::combined(it)?.status.status))
             .collect();
         let measured: Vec<_> = all
             .iter()
@@ -109,15 +109,15 @@ pub(super) fn open_notices(directory: &Resources) -> Option<Link> {
     let (path, place) = match pages.as_slice() {
         [] => return None,
         [page] => (path(page.id), page.title.clone()),
-        _ => (LIST.to_owned(), counted(pages.len(), "status page")),
+        _ => (LIST.to_owned(), pluralize(pages.len(), "status page")),
     };
-    let notices = counted(counts.iter().sum::<usize>(), "open notice");
+    let notices = pluralize(counts.iter().sum::<usize>(), "open notice");
     Some(Link::to(path, format!("{notices} on {place}")))
 }
 
 /// `12 entries, 1 down`.
 fn entries(statuses: &[PublicStatus]) -> String {
-    let mut text = counted(statuses.len(), "entry");
+    let mut text = pluralize(statuses.len(), "entry");
     for (status, label) in [
         (PublicStatus::Down, "down"),
         (PublicStatus::Maintenance, "under maintenance"),

@@ -6,7 +6,7 @@ use vigilmon_api::texts::Texts;
 use vigilmon_common::uptime::Percent;
 
 use super::document::Document;
-use super::page::colour;
+use super::page::color;
 use super::view::Entry;
 
 /// The padding on each side of a text, in pixels.
@@ -19,7 +19,7 @@ const COLUMN: usize = 68;
 struct Badge<'a> {
     label: &'a str,
     status_text: &'a str,
-    colour: &'static str,
+    color: &'static str,
     left: usize,
     right: usize,
     width: usize,
@@ -41,7 +41,7 @@ pub(super) fn badge(
     let badge = Badge {
         label: &entry.label,
         status_text: &status_text,
-        colour: colour(entry.status.standing.status),
+        color: color(entry.status.status.status),
         left,
         right,
         width: left + right,

@@ -22,8 +22,8 @@ use vigilmon_runtime::random;
 use super::document::Document;
 use super::kuma::{self, Endpoint};
 use super::page::Content;
+use super::request::Mount;
 use super::view::View;
-use super::visit::Mount;
 use super::workers::Workers;
 use super::{PublicPages, badge, feed, page};
 

@@ -343,8 +343,8 @@ impl<'a> From<&'a Entry> for EntryJson<'a> {
         Self {
             name: &entry.name,
             group: &entry.group,
-            status: entry.status.standing.status.as_str(),
-            since: entry.status.standing.since,
+            status: entry.status.status.status.as_str(),
+            since: entry.status.status.since,
             uptime_percent: whole.uptime().map(Percent::as_f64),
             coverage_percent: whole.coverage().map(Percent::as_f64),
         }

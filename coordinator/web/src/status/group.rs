@@ -81,7 +81,7 @@ fn entry_view<'a>(entry: &'a Entry, now: Time, texts: &'static Texts) -> EntryVi
     EntryView {
         id: short_digest(format!("{}\n{}", entry.group, entry.name).as_bytes()),
         name: &entry.name,
-        status: entry.status.standing.status.as_str(),
+        status: entry.status.status.status.as_str(),
         status_text: entry.status_text(texts),
         uptime: texts.uptime(&entry.uptime.daily.whole, DAYS),
         bar: Bar::of(&entry.uptime.daily.days, &entry.impacts, now, texts),

@@ -15,8 +15,8 @@ use vigilmon_common::status_page::PublicStatus;
 
 use super::cors;
 use super::document::Document;
+use super::request::{Mount, PageRequest};
 use super::view::View;
-use super::visit::{Mount, Visit};
 
 /// High enough that a script with an old Uptime Kuma ID finds nothing, instead of another service.
 const FIRST_ID: u32 = 1_000_001;
@@ -45,7 +45,7 @@ pub(super) fn not_found(method: &Method) -> Response {
 }
 
 /// The redirect is temporary, because the domain may later serve the dashboard.
-pub(super) fn redirect(visit: &Visit) -> Option<Response> {
+pub(super) fn redirect(visit: &PageRequest) -> Option<Response> {
     let segments: Vec<&str> = visit.path.trim_end_matches('/').split('/').collect();
     let is_own = |slug: &str| {
         visit.mount == Mount::CustomDomain
@@ -104,7 +104,7 @@ pub(super) fn heartbeats(view: &View) -> Document {
     let (mut beats, mut fractions) = (Map::new(), Map::new());
     let entries = view.groups().into_iter().flat_map(|(_, entries)| entries);
     for (entry, id) in entries.zip(FIRST_ID..) {
-        let status = match entry.status.standing.status {
+        let status = match entry.status.status.status {
             PublicStatus::Down | PublicStatus::Partial => 0,
             PublicStatus::Up | PublicStatus::Degraded => 1,
             PublicStatus::Unknown => 2,

@@ -23,8 +23,8 @@ use super::document::{CACHING, Document};
 use super::group::{Group, groups};
 use super::maintenance::{Announcement, announcements};
 use super::notice::{self, NoticeView, PostTime};
+use super::request::Mount;
 use super::view::{DAYS, Entry, View};
-use super::visit::Mount;
 
 /// The maximum number of entries named below the headline.
 const NAMED_MAX: usize = 8;
@@ -300,15 +300,15 @@ pub(super) fn hash(text: &str) -> String {
 
 /// The favicon: a dot in the color of the status.
 fn icon(status: PublicStatus) -> String {
-    let colour = colour(status).trim_start_matches('#');
+    let color = color(status).trim_start_matches('#');
     format!(
         "data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 9 9'%3E%3Ccircle cx='4.5' \
-         cy='4.5' r='4' fill='%23{colour}'/%3E%3C/svg%3E"
+         cy='4.5' r='4' fill='%23{color}'/%3E%3C/svg%3E"
     )
 }
 
 /// The color of a status, readable both on white and behind white text.
-pub(super) const fn colour(status: PublicStatus) -> &'static str {
+pub(super) const fn color(status: PublicStatus) -> &'static str {
     match status {
         PublicStatus::Up => "#2a7448",
         PublicStatus::Unknown => "#5c666c",

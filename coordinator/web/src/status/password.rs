@@ -16,8 +16,8 @@ use vigilmon_api::texts::Texts;
 use vigilmon_common::public_url::BasePath;
 
 use super::PATH_PREFIX;
+use super::request::{Mount, PageRequest};
 use super::simple_page::{Field, SimpleForm, SimplePage, form_value};
-use super::visit::{Mount, Visit};
 use crate::pages::auth::cookie;
 
 const FIELD: &str = "password";
@@ -40,7 +40,11 @@ impl PasswordGate {
     }
 
     /// The response to a request without valid credentials, or `None` if it may proceed.
-    pub(super) async fn reject(&self, visit: &Visit, headers: &HeaderMap) -> Option<Response> {
+    pub(super) async fn reject(
+        &self,
+        visit: &PageRequest,
+        headers: &HeaderMap,
+    ) -> Option<Response> {
         let page = &visit.public.page;
         let is_valid = |session: &str| self.access.is_valid_session(page, session);
         if cookie::values(headers, cookie_name(visit)).any(is_valid) {
@@ -62,7 +66,7 @@ impl PasswordGate {
         })
     }
 
-    pub(super) async fn sign_in(&self, visit: &Visit, request: Request) -> Response {
+    pub(super) async fn sign_in(&self, visit: &PageRequest, request: Request) -> Response {
         let secure = match self.is_secure(request.headers()) {
             true => "; Secure",
             false => "",
@@ -106,7 +110,7 @@ impl PasswordGate {
     }
 }
 
-fn cookie_name(visit: &Visit) -> String {
+fn cookie_name(visit: &PageRequest) -> String {
     format!("vigilmon_status_{}", visit.public.page.id)
 }
 
@@ -131,14 +135,14 @@ fn basic_credentials(headers: &HeaderMap) -> Option<(String, String)> {
 
 /// A challenge makes a browser show its own dialog. That must not happen for the page, or for the
 /// requests that an open page makes.
-fn wants_challenge(visit: &Visit, headers: &HeaderMap) -> bool {
+fn wants_challenge(visit: &PageRequest, headers: &HeaderMap) -> bool {
     match visit.path.as_str() {
         "live" | "logo" => !header(headers, USER_AGENT.as_str()).starts_with("Mozilla/"),
         _ => visit.is_for_machines(),
     }
 }
 
-fn challenge(visit: &Visit, denial: Option<Denial>) -> Response {
+fn challenge(visit: &PageRequest, denial: Option<Denial>) -> Response {
     let (status, retry_after) = status(denial);
     let text = match denial {
         None | Some(Denial::WrongPassword) => {
@@ -154,7 +158,7 @@ fn challenge(visit: &Visit, denial: Option<Denial>) -> Response {
     (status, challenge, retry_after, text).into_response()
 }
 
-fn rejected_form(visit: &Visit, denial: Denial) -> Response {
+fn rejected_form(visit: &PageRequest, denial: Denial) -> Response {
     let texts = Texts::of(visit.public.page.language);
     let error = match denial {
         Denial::WrongPassword => texts.password_wrong.as_str(),
@@ -164,7 +168,7 @@ fn rejected_form(visit: &Visit, denial: Denial) -> Response {
     form(visit, Some(denial), Some(error))
 }
 
-fn form(visit: &Visit, denial: Option<Denial>, error: Option<&str>) -> Response {
+fn form(visit: &PageRequest, denial: Option<Denial>, error: Option<&str>) -> Response {
     let texts = Texts::of(visit.public.page.language);
     let action = match visit.html_path().filter(|it| !it.is_empty()) {
         Some(below) => visit.link(&below),

@@ -11,7 +11,7 @@ use vigilmon_api::texts::Texts;
 use vigilmon_common::form_data;
 
 use super::page::{hash, style};
-use super::visit::Visit;
+use super::request::PageRequest;
 
 /// The size limit of a submitted form, in bytes.
 const FORM_MAX: usize = 16 * 1024;
@@ -60,7 +60,7 @@ struct Layout<'a> {
 }
 
 impl SimplePage<'_> {
-    pub(super) fn respond(&self, visit: &Visit, status: StatusCode) -> Response {
+    pub(super) fn respond(&self, visit: &PageRequest, status: StatusCode) -> Response {
         let page = &visit.public.page;
         let style = style(page) + STYLE;
         let layout = Layout {

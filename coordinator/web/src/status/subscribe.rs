@@ -14,8 +14,8 @@ use vigilmon_common::status_page::subscriber::{
     LinkPurpose, LinkToken, SubscriberState, parse_address,
 };
 
+use super::request::PageRequest;
 use super::simple_page::{Field, SimpleForm, SimplePage, form_value};
-use super::visit::Visit;
 
 /// The longest rejected input that is shown again for correction, in bytes.
 const ECHO_MAX: usize = 254;
@@ -38,7 +38,11 @@ enum Step<'a> {
     Unavailable,
 }
 
-pub(super) async fn form(access: &StatusPageAccess, visit: &Visit, request: Request) -> Response {
+pub(super) async fn form(
+    access: &StatusPageAccess,
+    visit: &PageRequest,
+    request: Request,
+) -> Response {
     if let Some(rejection) = reject_method(request.method()) {
         return rejection;
     }
@@ -65,7 +69,7 @@ pub(super) async fn form(access: &StatusPageAccess, visit: &Visit, request: Requ
 /// Serves a confirmation or unsubscribe link. The token is the only credential that it requires.
 pub(super) async fn link(
     access: &StatusPageAccess,
-    visit: &Visit,
+    visit: &PageRequest,
     method: &Method,
     (purpose, token): (LinkPurpose, &str),
 ) -> Response {
@@ -91,7 +95,7 @@ pub(super) fn linked_page(path: &str) -> Option<StatusPageId> {
 
 async fn follow(
     access: &StatusPageAccess,
-    visit: &Visit,
+    visit: &PageRequest,
     method: &Method,
     purpose: LinkPurpose,
     token: &LinkToken,
@@ -116,7 +120,7 @@ fn reject_method(method: &Method) -> Option<Response> {
 }
 
 impl<'a> Step<'a> {
-    fn respond(self, visit: &Visit) -> Response {
+    fn respond(self, visit: &PageRequest) -> Response {
         let texts = Texts::of(visit.public.page.language);
         let (heading, text) = self.message(texts);
         let page = SimplePage {

@@ -52,7 +52,7 @@ impl<'a> Session<'a> {
         Self {
             checker,
             timeout,
-            deadline: clock::by_timers() + timeout,
+            deadline: clock::tokio_now() + timeout,
             trace: Trace::begin(),
             target,
             stream: Stream::unconnected(target.read_limit),
@@ -108,8 +108,8 @@ impl<'a> Session<'a> {
             host: target.address.host_str(),
             port: target.address.port(),
             insecure: target.insecure,
-            any_name: target.any_name,
-            own: &target.options.own,
+            accepts_any_host: target.accepts_any_host,
+            certificates: &target.options.certificates,
             revocations: self.checker.revocations.as_deref(),
         };
         let alpn = target.alpn.iter().map(|name| name.to_vec()).collect();
@@ -231,7 +231,7 @@ impl<'a> Session<'a> {
 
     /// The time until the deadline.
     pub(in crate::check) fn remaining(&self) -> Duration {
-        self.deadline.saturating_duration_since(clock::by_timers())
+        self.deadline.saturating_duration_since(clock::tokio_now())
     }
 
     /// How long a check that has succeeded waits for an error that the server may still send.

@@ -438,7 +438,7 @@ impl ReadOptions<'_> {
         headers: &HeaderMap,
     ) -> Result<bool, BodyError> {
         let mut searched = 0;
-        let mut search_at = clock::by_timers();
+        let mut search_at = clock::tokio_now();
         loop {
             let more = if body.bytes().len() == searched {
                 next(body, incoming).await?
@@ -452,7 +452,7 @@ impl ReadOptions<'_> {
                     return Ok(rest.ok().transpose()?.is_some());
                 }
                 searched = body.bytes().len();
-                search_at = clock::by_timers() + SEARCH_EVERY;
+                search_at = clock::tokio_now() + SEARCH_EVERY;
                 continue;
             };
             if !more {
@@ -476,7 +476,7 @@ impl ReadOptions<'_> {
 
     /// The deadline for reading an unneeded body, early enough that the check does not time out.
     fn drain_deadline(&self) -> Instant {
-        let now = clock::by_timers();
+        let now = clock::tokio_now();
         let left = self.deadline.saturating_duration_since(now);
         now + self.drain_timeout.min(left / 2)
     }

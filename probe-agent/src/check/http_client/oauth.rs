@@ -17,7 +17,7 @@ use vigilmon_runtime::clock::{self, Stopwatch};
 
 use super::exchange::HttpResponse;
 use crate::check::{Checker, protocol};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// Maximum length of a quoted error from the token endpoint, in characters.
 const QUOTED_MAX: usize = 120;
@@ -42,9 +42,9 @@ pub(crate) async fn check<'a>(
     spec: &HttpSpec,
     oauth: &OAuth,
     timeout: Duration,
-    send: &(dyn Fn(Attempt) -> BoxFuture<'a, Checked> + Sync),
-) -> Checked {
-    let deadline = clock::by_timers() + timeout;
+    send: &(dyn Fn(Attempt) -> BoxFuture<'a, CheckOutput> + Sync),
+) -> CheckOutput {
+    let deadline = clock::tokio_now() + timeout;
     let mut secrets = SentSecrets::of(spec);
     let mut cached = oauth.cache.get(monotonic_now());
     // The result of the cached token if it got a 403. That token stays cached until it is replaced.
@@ -59,7 +59,9 @@ pub(crate) async fn check<'a>(
             },
         };
         if forbidden.is_some() {
-            oauth.cache.keep_until(monotonic_now() + KEPT_AFTER_403);
+            oauth
+                .cache
+                .suppress_refresh_until(monotonic_now() + KEPT_AFTER_403);
         }
         secrets.add(token.expose());
         let mut request = spec.clone();
@@ -71,17 +73,19 @@ pub(crate) async fn check<'a>(
             deadline,
         })
         .await;
-        checked.took.get_or_insert(watch.elapsed());
+        checked.duration.get_or_insert(watch.elapsed());
         let status = checked.trace.as_ref().and_then(|trace| trace.status);
         let is_forbidden = status == Some(StatusCode::FORBIDDEN.as_u16());
         if !checked.outcome.is_down()
             || !status.is_some_and(is_rejection)
-            || (is_forbidden && !is_new && oauth.cache.is_kept(monotonic_now()))
+            || (is_forbidden && !is_new && oauth.cache.is_refresh_suppressed(monotonic_now()))
         {
             return checked;
         }
         if is_forbidden && is_new {
-            oauth.cache.keep_until(monotonic_now() + KEPT_AFTER_403);
+            oauth
+                .cache
+                .suppress_refresh_until(monotonic_now() + KEPT_AFTER_403);
             return checked;
         }
         if is_forbidden {
@@ -107,7 +111,7 @@ fn monotonic_now() -> Duration {
 }
 
 /// After a redirect the token may not have been sent, and the existing hint explains that.
-fn with_rejection_hint(mut checked: Checked) -> Checked {
+fn with_rejection_hint(mut checked: CheckOutput) -> CheckOutput {
     if let Some(seen) = &mut checked.observation
         && seen.redirects.is_empty()
     {
@@ -123,12 +127,12 @@ async fn request_token(
     oauth: &OAuth,
     secrets: &SentSecrets,
     deadline: Instant,
-) -> Result<Secret, Box<Checked>> {
+) -> Result<Secret, Box<CheckOutput>> {
     let request = oauth.token_request(spec);
     let requested_at = monotonic_now();
     // Rounded up, so that a timeout of the first request quotes the monitor's own timeout.
     let remaining =
-        deadline.saturating_duration_since(clock::by_timers()) + Duration::from_micros(999);
+        deadline.saturating_duration_since(clock::tokio_now()) + Duration::from_micros(999);
     let fetch = crate::check::protocols::http::fetch(checker, &request, secrets.clone(), remaining);
     let page = Box::pin(fetch).await.map_err(unreachable_endpoint)?;
     let token = AccessToken::parse(page.status.as_u16(), &page.body)
@@ -138,7 +142,7 @@ async fn request_token(
 }
 
 /// A fault of the agent, such as a denied address, stays inconclusive and keeps its code.
-fn unreachable_endpoint(mut checked: Box<Checked>) -> Box<Checked> {
+fn unreachable_endpoint(mut checked: Box<CheckOutput>) -> Box<CheckOutput> {
     let reworded = |code, reason: &Reason| {
         let text = format!("the OAuth2 token request failed: {}", reason.text);
         Reason::new(code, text)
@@ -158,7 +162,7 @@ fn unusable_response(
     page: &HttpResponse,
     oauth: &OAuth,
     secrets: &SentSecrets,
-) -> Box<Checked> {
+) -> Box<CheckOutput> {
     let quote = |text: &[u8]| protocol::quote_bytes(text.trim_ascii(), QUOTED_MAX, secrets);
     let detail = match error {
         TokenError::Rejected { code, description } if description.is_empty() => {
@@ -177,9 +181,9 @@ fn unusable_response(
         hint: hint(error, status, oauth.auth).to_owned(),
         ..Observation::default()
     };
-    Box::new(Checked {
+    Box::new(CheckOutput {
         observation: Some(Box::new(observation)),
-        ..Checked::bare(Outcome::Down(Reason::new(ReasonCode::OauthToken, text)))
+        ..CheckOutput::bare(Outcome::Down(Reason::new(ReasonCode::OauthToken, text)))
     })
 }
 

@@ -11,7 +11,7 @@ use http::header::{HeaderMap, HeaderValue, LOCATION};
 use url::Url;
 use vigilmon_model::monitor::HttpSpec;
 use vigilmon_model::outcome::{Outcome, REASON_TEXT_MAX, ReasonCode};
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::redact::SentSecrets;
 use vigilmon_model::text::truncate;
 
@@ -67,7 +67,7 @@ pub(crate) fn is_upgrade(from: &Url, to: &Url) -> bool {
 
 /// The failure of a check whose `followed` redirects have reached the limit.
 pub(crate) fn too_many(followed: &[String], next: &str) -> Failure {
-    let text = format!("more than {}", counted(followed.len(), "redirect"));
+    let text = format!("more than {}", pluralize(followed.len(), "redirect"));
     // A single repetition can be a page that sets a cookie and reloads itself.
     let hint = match followed.iter().filter(|url| *url == next).count() {
         0 | 1 => "monitor the final URL, or increase --follow-redirects".to_owned(),
@@ -89,7 +89,7 @@ pub(crate) fn to_loopback(url: &str) -> Failure {
 }
 
 /// Adds the last redirect to the reason, because a notification shows only the monitor's own URL.
-pub(crate) fn name_hop(outcome: &mut Outcome, followed: &[String]) {
+pub(crate) fn append_redirect_to_reason(outcome: &mut Outcome, followed: &[String]) {
     let (Outcome::Down(reason) | Outcome::Inconclusive(reason), Some(url)) =
         (outcome, followed.last())
     else {

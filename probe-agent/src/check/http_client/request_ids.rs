@@ -3,7 +3,7 @@
 use http::HeaderMap;
 use vigilmon_model::redact::SentSecrets;
 
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 const SUFFIXES: [&str; 4] = ["request-id", "requestid", "correlation-id", "trace-id"];
 /// The IDs of CDNs, which applications rarely log.
@@ -13,7 +13,7 @@ const LISTED_MAX: usize = 2;
 const HEADER_MAX: usize = 160;
 
 /// Sets the hint of a failed check, unless it has one.
-pub(crate) fn add_hint(checked: &mut Checked, headers: &HeaderMap, secrets: &SentSecrets) {
+pub(crate) fn add_hint(checked: &mut CheckOutput, headers: &HeaderMap, secrets: &SentSecrets) {
     let Some(seen) = checked
         .observation
         .as_mut()

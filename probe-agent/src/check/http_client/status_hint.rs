@@ -32,7 +32,7 @@ pub(crate) fn of(
     match status {
         _ if intermediary::is_challenge(&page.headers) => Some(BOT_CHALLENGE.to_owned()),
         _ if spec.expect_status.contains(status) => None,
-        400 if hop.url.scheme() == "http" && asks_for_tls(&page.body) => {
+        400 if hop.url.scheme() == "http" && requests_tls(&page.body) => {
             Some("the server expects TLS on this port; use https:// in the URL".to_owned())
         }
         400 | 415 | 422
@@ -63,7 +63,7 @@ pub(crate) fn of(
 }
 
 /// Recognizes the error pages of nginx, Apache and Go for plain HTTP on a TLS port.
-pub(crate) fn asks_for_tls(body: &[u8]) -> bool {
+pub(crate) fn requests_tls(body: &[u8]) -> bool {
     let body = String::from_utf8_lossy(body);
     ["to HTTPS port", "SSL-enabled server", "to an HTTPS server"]
         .iter()

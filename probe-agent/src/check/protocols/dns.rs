@@ -21,7 +21,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::SetOnce;
 use tokio::time::Instant;
 use vigilmon_model::monitor::dns::{
-    Answered, Data, Rcode, SERVER_REQUIRED, SERVER_REQUIRED_REMEDY, Transport,
+    Data, DnsResponse, Rcode, SERVER_REQUIRED, SERVER_REQUIRED_REMEDY, Transport,
 };
 use vigilmon_model::monitor::{DnsSpec, HostPort};
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
@@ -36,7 +36,7 @@ use crate::check::transport::resolve::liveness::Liveness;
 use crate::check::transport::resolve::root::ResolverId;
 use crate::check::transport::resolve::{self, RESOLVER_HINT, shown};
 use crate::check::{Checker, failure, pause};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// The retransmission interval: the minimum that RFC 1035 recommends (section 4.2.1).
 const RESEND_AFTER: Duration = Duration::from_secs(2);
@@ -49,14 +49,14 @@ const DATAGRAM_MAX: usize = 4096;
 /// Maximum length of a CNAME chain that is reported. Resolvers give up earlier.
 const ALIASES_MAX: usize = 20;
 
-pub(crate) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) -> Checked {
+pub(crate) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) -> CheckOutput {
     let watch = Stopwatch::start();
-    let deadline = clock::by_timers() + timeout;
+    let deadline = clock::tokio_now() + timeout;
     let mut trace = Trace::begin();
     let mut liveness = checker.resolver.liveness(ResolverId::System, deadline);
     let querying = Box::pin(look_up(checker, spec, deadline, &mut liveness, &mut trace));
     let mut ran = pause::until(deadline, checker.limits.stall_threshold, querying).await;
-    let took = watch.elapsed();
+    let duration = watch.elapsed();
     let is_domain_silent = ran.done.is_none() && liveness.blames_domain(&trace);
     if is_domain_silent {
         ran.done = Some(Err(resolve::unresponsive_name_servers(&spec.name)));
@@ -64,7 +64,7 @@ pub(crate) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) 
         trace.address = None;
     }
     match trace.conclude(ran, timeout) {
-        Ok(answered) => trace.to_checked(spec.judge(&answered, took)),
+        Ok(answered) => trace.to_checked(spec.evaluate(&answered, duration)),
         Err(checked) if spec.uses_system_resolver() && !is_domain_silent => {
             blame_system_resolver(*checked)
         }
@@ -73,14 +73,14 @@ pub(crate) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) 
 }
 
 /// Makes a failure to get a response from the system resolver inconclusive.
-fn blame_system_resolver(checked: Checked) -> Checked {
+fn blame_system_resolver(checked: CheckOutput) -> CheckOutput {
     let Outcome::Down(reason) = checked.outcome else {
         return checked;
     };
     let text = format!("the agent's DNS resolver did not respond: {reason}");
     let mut observation = checked.observation.unwrap_or_default();
     RESOLVER_HINT.clone_into(&mut observation.hint);
-    Checked {
+    CheckOutput {
         outcome: Outcome::Inconclusive(Reason::new(ReasonCode::AgentResolver, text)),
         observation: Some(observation),
         ..checked
@@ -93,7 +93,7 @@ async fn look_up(
     deadline: Instant,
     liveness: &mut Liveness<'_>,
     trace: &mut Trace,
-) -> Result<Answered, Failure> {
+) -> Result<DnsResponse, Failure> {
     let question = question_of(spec)?;
     let response = match &spec.named_server {
         Some(server) => query_by_name(checker, spec, server, &question, deadline, trace).await?,
@@ -102,7 +102,7 @@ async fn look_up(
     let (name, query_type) = (question.queries[0].name(), question.queries[0].query_type());
     let records = records(&response, name, query_type);
     let records = records.filter_map(|data| Some(Data::answered(spec.record, fields(data)?)));
-    Ok(Answered {
+    Ok(DnsResponse {
         rcode: Rcode(response.response_code.into()),
         records: records.collect(),
         aliases: aliases(&response, name),

@@ -23,7 +23,7 @@ use vigilmon_runtime::clock::{self, SystemClock};
 
 use super::http::fetch;
 use crate::check::Checker;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// Maximum number of entries in each of the two caches. An entry takes a few hundred bytes.
 const DOMAINS_MAX: usize = 20_000;
@@ -68,7 +68,7 @@ pub(crate) async fn check(
     spec: &DomainSpec,
     public_only: bool,
     timeout: Duration,
-) -> Checked {
+) -> CheckOutput {
     let cache = match public_only {
         true => &checker.rdap.public_only,
         false => &checker.rdap.trusted,
@@ -77,7 +77,7 @@ pub(crate) async fn check(
         checker,
         cache,
         timeout,
-        deadline: clock::by_timers() + timeout,
+        deadline: clock::tokio_now() + timeout,
     };
     match lookup.registration(spec).await {
         Ok(Current { value, stale_note }) => {
@@ -89,7 +89,7 @@ pub(crate) async fn check(
                 verdict.outcome = Outcome::Down(reason);
                 hint.clone_into(&mut verdict.hint);
             }
-            Checked {
+            CheckOutput {
                 certificate: value.expires_at().map(Expiry::of_domain),
                 ..with_hint(verdict.outcome, noted(stale_note, verdict.hint))
             }
@@ -222,7 +222,7 @@ impl Lookup<'_> {
         entry: &Entry<T>,
         request: &HttpSpec,
     ) -> Result<T, LookupError> {
-        let left = self.deadline.saturating_duration_since(clock::by_timers());
+        let left = self.deadline.saturating_duration_since(clock::tokio_now());
         let page = Box::pin(fetch(self.checker, request, SentSecrets::default(), left)).await;
         let page = page.map_err(|checked| {
             // Such a request counts against no rate limit, and checks have no result until the next.
@@ -243,7 +243,7 @@ impl Lookup<'_> {
         T::parse(&response, now())
     }
 
-    fn request_failed(&self, server: &str, checked: Checked) -> LookupError {
+    fn request_failed(&self, server: &str, checked: CheckOutput) -> LookupError {
         let cause = checked.outcome.reason();
         let text = cause.map(Reason::to_string).unwrap_or_default();
         let hint = checked.observation.map(|seen| seen.hint);
@@ -264,7 +264,7 @@ impl Lookup<'_> {
     }
 }
 
-fn reached_server(checked: &Checked) -> bool {
+fn reached_server(checked: &CheckOutput) -> bool {
     let was_redirected = checked.trace.as_ref().is_some_and(|it| it.redirects > 0);
     was_redirected || checked.phases.connect.is_some()
 }
@@ -285,7 +285,7 @@ fn noted(note: Option<String>, hint: String) -> String {
     }
 }
 
-fn with_hint(outcome: Outcome, hint: String) -> Checked {
+fn with_hint(outcome: Outcome, hint: String) -> CheckOutput {
     let reason = outcome.reason();
     let observation = (reason.is_some() || !hint.is_empty()).then(|| {
         Box::new(Observation {
@@ -294,9 +294,9 @@ fn with_hint(outcome: Outcome, hint: String) -> Checked {
             ..Observation::default()
         })
     });
-    Checked {
+    CheckOutput {
         observation,
-        ..Checked::bare(outcome)
+        ..CheckOutput::bare(outcome)
     }
 }
 

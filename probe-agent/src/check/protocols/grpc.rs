@@ -92,7 +92,7 @@ impl Exchange for GrpcSpec {
         if !is_closed {
             let left = session
                 .deadline
-                .saturating_duration_since(clock::by_timers());
+                .saturating_duration_since(clock::tokio_now());
             let _ = timeout(CLOSE_TIMEOUT.min(left / 2), connection).await;
         }
         result

@@ -8,10 +8,10 @@ use http::{HeaderMap, StatusCode, Version};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 use vigilmon_model::assertion;
-use vigilmon_model::assertion::{CheckedResponse, Needed, Verdict};
+use vigilmon_model::assertion::{BodyRequirement, CheckedResponse, Verdict};
 use vigilmon_model::monitor::http::literal_address;
 use vigilmon_model::monitor::oauth::OAuth;
-use vigilmon_model::monitor::{CheckProxy, HttpSpec, OwnCertificates};
+use vigilmon_model::monitor::{CheckProxy, CustomCertificates, HttpSpec};
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::redact::SentSecrets;
 use vigilmon_model::result::Observation;
@@ -33,7 +33,7 @@ use crate::check::trace::Trace;
 use crate::check::transport::tls::Peer;
 use crate::check::transport::{connect, proxy, resolve};
 use crate::check::{Checker, pause};
-use crate::probe::{Checked, RunContext};
+use crate::probe::{CheckOutput, RunContext};
 
 /// Larger bodies are evaluated on the blocking thread pool, so that they do not delay other checks.
 pub(super) const INLINE_EVALUATION_MAX: usize = 64 * 1024;
@@ -79,8 +79,8 @@ pub(crate) async fn check(
     context: &RunContext,
     spec: &HttpSpec,
     timeout: Duration,
-) -> Checked {
-    let deadline = clock::by_timers() + timeout;
+) -> CheckOutput {
+    let deadline = clock::tokio_now() + timeout;
     check_until(
         checker,
         context,
@@ -99,8 +99,8 @@ pub(crate) fn check_with_token<'a>(
     spec: &'a HttpSpec,
     oauth: &'a OAuth,
     timeout: Duration,
-) -> BoxFuture<'a, Checked> {
-    let attempt = move |it: Attempt| -> BoxFuture<'a, Checked> {
+) -> BoxFuture<'a, CheckOutput> {
+    let attempt = move |it: Attempt| -> BoxFuture<'a, CheckOutput> {
         Box::pin(async move {
             check_until(
                 checker,
@@ -124,14 +124,14 @@ async fn check_until(
     secrets: SentSecrets,
     deadline: Instant,
     timeout: Duration,
-) -> Checked {
+) -> CheckOutput {
     let watch = Stopwatch::start();
     let mut trace = Trace::begin();
     trace.secrets = secrets;
     let spec = &*text::composed_spec(spec);
     let (request, mut cookies) = (Request::new(spec, body_mode), Cookies::default());
     let mut ran = send(checker, &request, &mut cookies, deadline, &mut trace).await;
-    let (took, stall) = (watch.elapsed(), ran.take_stall_of_response());
+    let (duration, stall) = (watch.elapsed(), ran.take_stall_of_response());
     let mut checked = match trace.conclude(ran, timeout) {
         Ok((response, hop)) => {
             let hint = intermediary::hint(
@@ -142,7 +142,7 @@ async fn check_until(
                 context.is_manual,
                 &trace.secrets,
             );
-            let mut checked = build_result(spec, &hop, &response, took, &trace).await;
+            let mut checked = build_result(spec, &hop, &response, duration, &trace).await;
             if let (Outcome::Up, Some(hint)) = (&checked.outcome, hint) {
                 checked.observation.get_or_insert_default().hint = hint;
             }
@@ -162,7 +162,7 @@ async fn check_until(
     {
         context.set_servers(trace.servers);
     }
-    redirect::name_hop(&mut checked.outcome, &trace.redirects);
+    redirect::append_redirect_to_reason(&mut checked.outcome, &trace.redirects);
     checked
 }
 
@@ -173,8 +173,8 @@ pub(crate) async fn fetch(
     request: &HttpSpec,
     secrets: SentSecrets,
     timeout: Duration,
-) -> Result<HttpResponse, Box<Checked>> {
-    let deadline = clock::by_timers() + timeout;
+) -> Result<HttpResponse, Box<CheckOutput>> {
+    let deadline = clock::tokio_now() + timeout;
     let mut trace = Trace::begin();
     trace.secrets = secrets;
     let (request, mut cookies) = (Request::new(request, whole_body), Cookies::default());
@@ -189,7 +189,7 @@ pub(crate) async fn download(
     request: &HttpSpec,
     download: &Download,
     timeout: Duration,
-) -> Result<HttpResponse, Box<Checked>> {
+) -> Result<HttpResponse, Box<CheckOutput>> {
     let body: BodyPolicy = |_, _, status, _| match status {
         StatusCode::OK => BodyMode::Whole,
         _ => BodyMode::Nothing,
@@ -198,7 +198,7 @@ pub(crate) async fn download(
         download: Some(download),
         ..Request::new(request, body)
     };
-    let (deadline, mut trace) = (clock::by_timers() + timeout, Trace::begin());
+    let (deadline, mut trace) = (clock::tokio_now() + timeout, Trace::begin());
     let mut ran = send(
         checker,
         &request,
@@ -378,8 +378,8 @@ async fn send_hop(
         host,
         port: hop.url.port_or_known_default().unwrap_or_default(),
         insecure: connection.insecure,
-        any_name: false,
-        own: &own,
+        accepts_any_host: false,
+        certificates: &own,
         revocations: checker.revocations.as_deref(),
     };
     // Both are large, and would be copied into every future that encloses them.
@@ -394,11 +394,11 @@ async fn send_hop(
 
 /// The monitor's certificates for a hop. They apply by host instead of by origin, because a redirect
 /// from HTTP to HTTPS must keep the client certificate.
-pub(crate) fn certificates_for<'a>(host: &str, spec: &'a HttpSpec) -> Cow<'a, OwnCertificates> {
+pub(crate) fn certificates_for<'a>(host: &str, spec: &'a HttpSpec) -> Cow<'a, CustomCertificates> {
     match spec.url.host_str() == Some(host) {
-        true => Cow::Borrowed(&spec.own),
-        false => Cow::Owned(OwnCertificates {
-            authorities: spec.own.authorities.clone(),
+        true => Cow::Borrowed(&spec.certificates),
+        false => Cow::Owned(CustomCertificates {
+            authorities: spec.certificates.authorities.clone(),
             client: None,
         }),
     }
@@ -455,14 +455,14 @@ pub(super) fn body_mode(
         headers: &expected_headers(spec, headers),
         body: &[],
         truncated: true,
-        took: Duration::ZERO,
+        duration: Duration::ZERO,
     };
     match assertion::needed(spec, &head) {
-        Needed::Failed => BodyMode::Excerpt,
-        Needed::Passed => BodyMode::Integrity,
-        Needed::Keywords => BodyMode::Keywords,
-        Needed::Whole if spec.reads_body() => BodyMode::Whole,
-        Needed::Whole => BodyMode::End,
+        BodyRequirement::Failed => BodyMode::Excerpt,
+        BodyRequirement::Passed => BodyMode::Integrity,
+        BodyRequirement::Keywords => BodyMode::Keywords,
+        BodyRequirement::Whole if spec.reads_body() => BodyMode::Whole,
+        BodyRequirement::Whole => BodyMode::End,
     }
 }
 
@@ -492,9 +492,9 @@ pub(super) async fn build_result(
     spec: &HttpSpec,
     hop: &Hop,
     response: &HttpResponse,
-    took: Duration,
+    duration: Duration,
     trace: &Trace,
-) -> Checked {
+) -> CheckOutput {
     let status_hint = status_hint::of(spec, hop, response, &trace.secrets);
     let is_costly = (spec.reads_body() && response.body.len() > INLINE_EVALUATION_MAX)
         || spec.json.iter().any(|it| it.is_costly())
@@ -502,12 +502,12 @@ pub(super) async fn build_result(
     let (verdict, excerpt) = if is_costly {
         let (spec, response, secrets) = (spec.clone(), response.clone(), trace.secrets.clone());
         let evaluation =
-            tokio::task::spawn_blocking(move || evaluate(&spec, &response, took, &secrets));
+            tokio::task::spawn_blocking(move || evaluate(&spec, &response, duration, &secrets));
         evaluation
             .await
             .unwrap_or_else(|_| (evaluation_panicked(), String::new()))
     } else {
-        evaluate(spec, response, took, &trace.secrets)
+        evaluate(spec, response, duration, &trace.secrets)
     };
     let observation = match verdict.outcome {
         Outcome::Up => None,
@@ -519,13 +519,13 @@ pub(super) async fn build_result(
             }))
         }
     };
-    Checked {
+    CheckOutput {
         phases: trace.phases,
         observation,
         certificate: trace.expiry.clone(),
         trace: Some(trace.summary()),
         unanswered: Vec::new(),
-        ..Checked::bare(verdict.outcome)
+        ..CheckOutput::bare(verdict.outcome)
     }
 }
 
@@ -533,7 +533,7 @@ pub(super) async fn build_result(
 fn evaluate(
     spec: &HttpSpec,
     response: &HttpResponse,
-    took: Duration,
+    duration: Duration,
     secrets: &SentSecrets,
 ) -> (Verdict, String) {
     let body = if spec.reads_body() {
@@ -547,9 +547,9 @@ fn evaluate(
         headers: &expected_headers(spec, &response.headers),
         body: body.as_bytes(),
         truncated: response.truncated,
-        took,
+        duration,
     };
-    let verdict = assertion::judge(spec, &checked_response, secrets);
+    let verdict = assertion::evaluate(spec, &checked_response, secrets);
     let excerpt = if verdict.outcome.is_down() {
         text::excerpt(response, secrets)
     } else {

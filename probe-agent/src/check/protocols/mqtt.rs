@@ -171,12 +171,12 @@ async fn further_messages(
     session.waiting_for("the remaining retained messages");
     session.write(&packet::PINGREQ).await?;
     let gap = RETAINED_GAP_MAX.min(session.remaining() / 3);
-    let (mut end, mut has_pong) = (clock::by_timers() + gap, false);
+    let (mut end, mut has_pong) = (clock::tokio_now() + gap, false);
     loop {
         session.skip(std::mem::take(&mut size)).await?;
         coop::consume_budget().await;
         let may_end = has_pong && !packet::starts_retained(session.buffered());
-        if may_end && clock::by_timers() >= end {
+        if may_end && clock::tokio_now() >= end {
             return Ok(());
         }
         let Ok(parsed) = packet::parse(session.buffered()) else {
@@ -199,7 +199,7 @@ async fn further_messages(
                 evaluate(session, subscription, topic, payload)?;
                 if is_retained {
                     session.stop_latency();
-                    end = clock::by_timers() + gap;
+                    end = clock::tokio_now() + gap;
                 }
             }
             Packet::PingResp => has_pong = true,

@@ -28,7 +28,7 @@ use crate::check::http_client::redirect::{self, Hop};
 use crate::check::http_client::{request_ids, text};
 use crate::check::trace::Trace;
 use crate::check::{Checker, pause};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// The `always` steps share this fraction of the timeout, so that they also run after a timeout.
 const RESERVE_DIVISOR: u32 = 5;
@@ -37,10 +37,14 @@ const PREFIX_MIN: usize = 4;
 /// Limits the work of masking the parameters of a `Location`.
 const PARAMETERS_MAX: usize = 32;
 
-pub(crate) async fn check(checker: &Checker, spec: &MultistepSpec, timeout: Duration) -> Checked {
+pub(crate) async fn check(
+    checker: &Checker,
+    spec: &MultistepSpec,
+    timeout: Duration,
+) -> CheckOutput {
     let watch = Stopwatch::start();
     let mut run = Run::new(checker, spec, spec.variables(random::bytes()));
-    let mut result = Checked::bare(Outcome::Up);
+    let mut result = CheckOutput::bare(Outcome::Up);
     let (mut steps, mut phases, mut expiries) = (Vec::new(), Phases::default(), Vec::new());
     let mut first_stall = None;
     for (index, step) in spec.steps.iter().enumerate() {
@@ -56,7 +60,7 @@ pub(crate) async fn check(checker: &Checker, spec: &MultistepSpec, timeout: Dura
             let stall = run.stall.take();
             row.outcome = Some(stall.as_deref().unwrap_or(&checked).outcome.kind());
             row.status_code = checked.trace.as_ref().and_then(|trace| trace.status);
-            row.took = Some(step_watch.elapsed());
+            row.duration = Some(step_watch.elapsed());
             phases = sum(phases, checked.phases);
             expiries.extend(checked.certificate.take());
             if !has_failed {
@@ -72,7 +76,7 @@ pub(crate) async fn check(checker: &Checker, spec: &MultistepSpec, timeout: Dura
     let observation = result.observation.get_or_insert_default();
     observation.steps = steps;
     if result.outcome == Outcome::Up {
-        let verdict = assertion::judge_latency(&spec.options(), watch.elapsed());
+        let verdict = assertion::evaluate_latency(&spec.options(), watch.elapsed());
         observation.assertions = verdict.assertions;
         result.outcome = verdict.outcome;
     }
@@ -113,7 +117,7 @@ struct Run<'a> {
     /// The URL of the last response.
     previous: Option<Url>,
     /// The inconclusive result of the last step, if a stall puts its response in doubt.
-    stall: Option<Box<Checked>>,
+    stall: Option<Box<CheckOutput>>,
 }
 
 impl<'a> Run<'a> {
@@ -123,7 +127,7 @@ impl<'a> Run<'a> {
         Self {
             checker,
             spec,
-            started: clock::by_timers(),
+            started: clock::tokio_now(),
             variables,
             cookies: Cookies::strict(),
             secrets,
@@ -134,9 +138,9 @@ impl<'a> Run<'a> {
     }
 
     /// Runs one step. `None` if it needs a variable that an earlier step failed to capture.
-    async fn step(&mut self, index: usize, limit: Duration) -> Option<Checked> {
+    async fn step(&mut self, index: usize, limit: Duration) -> Option<CheckOutput> {
         let step = &self.spec.steps[index];
-        let down = |code, text: String| Checked::bare(Outcome::Down(Reason::new(code, text)));
+        let down = |code, text: String| CheckOutput::bare(Outcome::Down(Reason::new(code, text)));
         let mut checked = match self
             .spec
             .render(step, &self.variables, self.previous.as_ref())
@@ -144,7 +148,7 @@ impl<'a> Run<'a> {
             Err(RenderError::Unset(_)) => return None,
             Err(invalid) => down(ReasonCode::HttpCapture, invalid.to_string()),
             // Otherwise the lookup would time out, which counts as a fault of the agent.
-            Ok(_) if clock::by_timers() >= self.started + limit => {
+            Ok(_) if clock::tokio_now() >= self.started + limit => {
                 let text = "timeout before the step could start".to_owned();
                 down(ReasonCode::Timeout, text)
             }
@@ -159,7 +163,7 @@ impl<'a> Run<'a> {
     }
 
     /// Adds the step and the last redirect to the reason.
-    fn label(&self, index: usize, checked: &mut Checked) {
+    fn label(&self, index: usize, checked: &mut CheckOutput) {
         let step = &self.spec.steps[index];
         let observation = checked.observation.get_or_insert_default();
         if let Outcome::Down(reason) | Outcome::Inconclusive(reason) = &mut checked.outcome {
@@ -172,10 +176,10 @@ impl<'a> Run<'a> {
                     .clone_into(&mut observation.hint);
             }
         }
-        redirect::name_hop(&mut checked.outcome, &observation.redirects);
+        redirect::append_redirect_to_reason(&mut checked.outcome, &observation.redirects);
     }
 
-    async fn request(&mut self, step: &Step, spec: &HttpSpec, limit: Duration) -> Checked {
+    async fn request(&mut self, step: &Step, spec: &HttpSpec, limit: Duration) -> CheckOutput {
         let base = &self.spec.base;
         let spec = &*text::composed_spec(spec);
         let is_timed = base.max_latency.is_some() || base.degraded_latency.is_some();
@@ -195,7 +199,7 @@ impl<'a> Run<'a> {
         trace.secrets.add_request(spec);
         let cookies = &mut self.cookies;
         let mut ran = http::send(self.checker, &request, cookies, deadline, &mut trace).await;
-        let (took, stall) = (watch.elapsed(), ran.take_stall_of_response());
+        let (duration, stall) = (watch.elapsed(), ran.take_stall_of_response());
         // Capture even if the step fails, because `always` steps need the values.
         let capture_error = match &ran.done {
             Some(Ok((response, hop))) => self.capture(step, response, hop, &mut trace).await,
@@ -203,13 +207,13 @@ impl<'a> Run<'a> {
         };
         let mut checked = match trace.conclude(ran, limit) {
             Ok((response, hop)) => {
-                let mut checked = http::build_result(spec, &hop, &response, took, &trace).await;
+                let mut checked = http::build_result(spec, &hop, &response, duration, &trace).await;
                 let has_failed = checked.outcome.is_down() || capture_error.is_some();
                 let mut outline = None;
                 if has_failed && step.withholds_values(response.status.as_u16()) {
                     outline = Some(withhold(&response, &mut trace.secrets).await);
                     // Again, because values must be masked before a reason truncates them.
-                    let again = http::build_result(spec, &hop, &response, took, &trace);
+                    let again = http::build_result(spec, &hop, &response, duration, &trace);
                     checked = Box::pin(again).await;
                 }
                 self.mask_assertions(&mut checked);
@@ -301,7 +305,7 @@ impl<'a> Run<'a> {
 
     /// Masks the captured values that were inserted into assertions. Secrets cannot be inserted
     /// there, and masking them in a user's text would confirm guesses.
-    fn mask_assertions(&self, checked: &mut Checked) {
+    fn mask_assertions(&self, checked: &mut CheckOutput) {
         let Outcome::Down(reason) = &mut checked.outcome else {
             return;
         };
@@ -376,9 +380,9 @@ async fn withhold(response: &HttpResponse, secrets: &mut SentSecrets) -> Outline
 }
 
 /// The result of a step whose capture failed.
-fn uncaptured(text: String, response: &HttpResponse, trace: &Trace) -> Checked {
+fn uncaptured(text: String, response: &HttpResponse, trace: &Trace) -> CheckOutput {
     let reason = Reason::new(ReasonCode::HttpCapture, text).with_status(response.status.as_u16());
-    Checked {
+    CheckOutput {
         phases: trace.phases,
         observation: Some(Box::new(Observation {
             body_excerpt: text::excerpt(response, &trace.secrets),
@@ -386,6 +390,6 @@ fn uncaptured(text: String, response: &HttpResponse, trace: &Trace) -> Checked {
         })),
         certificate: trace.expiry.clone(),
         trace: Some(trace.summary()),
-        ..Checked::bare(Outcome::Down(reason))
+        ..CheckOutput::bare(Outcome::Down(reason))
     }
 }

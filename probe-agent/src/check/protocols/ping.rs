@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 use vigilmon_model::duration;
 use vigilmon_model::monitor::{PingSpec, ping};
 use vigilmon_model::outcome::ReasonCode;
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::result::Phases;
 use vigilmon_runtime::{clock, random};
 
@@ -25,7 +25,7 @@ use crate::check::pause::RunResult;
 use crate::check::trace::Trace;
 use crate::check::transport::connect;
 use crate::check::{Checker, failure, pause};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// The time between two packets: the shortest that `ping` allows ordinary users.
 const GAP: Duration = Duration::from_millis(200);
@@ -33,8 +33,8 @@ const GAP: Duration = Duration::from_millis(200);
 /// in `ping`, it grows with the round-trip time.
 const LAST_WAIT: Duration = Duration::from_secs(1);
 
-pub(crate) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration) -> Checked {
-    let deadline = clock::by_timers() + timeout;
+pub(crate) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration) -> CheckOutput {
+    let deadline = clock::tokio_now() + timeout;
     let mut trace = Trace::begin();
     // Outside the future, so that received replies still count after a timeout.
     let mut round_trips = Vec::with_capacity(spec.packets.into());
@@ -49,7 +49,7 @@ pub(crate) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration)
     let on_timeout = || match (&round_trips[..], trace.address) {
         ([], None) => None,
         ([], Some(_)) => {
-            let (timeout, packets) = (duration::format(timeout), counted(spec.packets, "packet"));
+            let (timeout, packets) = (duration::format(timeout), pluralize(spec.packets, "packet"));
             let text = format!("timeout after {timeout} without a reply to {packets}");
             Some(Err(Failure::down(ReasonCode::Timeout, text)))
         }
@@ -60,11 +60,11 @@ pub(crate) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration)
         ..ran
     };
     match trace.conclude(ran, timeout) {
-        Ok(()) => Checked {
-            took: Some(ping::mean(&round_trips)),
+        Ok(()) => CheckOutput {
+            duration: Some(ping::mean(&round_trips)),
             // A ping has no phases.
             phases: Phases::default(),
-            ..trace.to_checked(spec.judge(&round_trips))
+            ..trace.to_checked(spec.evaluate(&round_trips))
         },
         Err(checked) => *checked,
     }
@@ -79,14 +79,14 @@ async fn send_pings(
     trace: &mut Trace,
     round_trips: &mut Vec<Duration>,
 ) -> Result<(), Failure> {
-    let left = deadline.saturating_duration_since(clock::by_timers());
+    let left = deadline.saturating_duration_since(clock::tokio_now());
     // Send all packets in the first half of the timeout, to leave time for the last reply.
     let gap = GAP.min(left / 2 / u32::from(spec.packets));
     let ips = connect::addresses(spec.host.host(), &spec.options, checker, deadline, trace).await?;
     let attempt = |address: SocketAddr| async move {
         let mut series = Series::new(&checker.pings, address.ip(), spec.packets, gap)?;
         match series.next_reply().await? {
-            Some(took) => Ok((series, took)),
+            Some(duration) => Ok((series, duration)),
             None => Err(series.last_error.expect("at least one packet has failed")),
         }
     };
@@ -98,7 +98,7 @@ async fn send_pings(
         let end = last_sent + LAST_WAIT.max(2 * longest);
         let reply = timeout_at(end, series.next_reply()).await;
         match reply.unwrap_or(Ok(None))? {
-            Some(took) => round_trips.push(took),
+            Some(duration) => round_trips.push(duration),
             None => return Ok(()),
         }
     }
@@ -124,7 +124,7 @@ impl<'a> Series<'a> {
             socket: sockets.for_check(ip)?,
             ip,
             packets: packets.into(),
-            start: clock::by_timers(),
+            start: clock::tokio_now(),
             gap,
             first_sequence: u16::from_be_bytes(random::bytes()),
             pending: Vec::with_capacity(packets.into()),
@@ -142,7 +142,7 @@ impl<'a> Series<'a> {
         loop {
             let sent = self.pending.len();
             let response = match (sent < self.packets).then(|| self.due(sent)) {
-                Some(due) if due <= clock::by_timers() => {
+                Some(due) if due <= clock::tokio_now() => {
                     self.send()?;
                     continue;
                 }
@@ -172,7 +172,7 @@ impl<'a> Series<'a> {
     /// A packet that the agent's host could not send is no evidence of packet loss.
     fn send(&mut self) -> Result<(), Failure> {
         let sequence = self.first_sequence.wrapping_add(self.pending.len() as u16);
-        let now = clock::by_timers();
+        let now = clock::tokio_now();
         let sent = self.socket.send(self.ip, sequence);
         self.pending.push(sent.is_ok().then_some(now));
         let failure = match sent {

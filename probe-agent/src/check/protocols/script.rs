@@ -28,7 +28,7 @@ use crate::check::Checker;
 use crate::check::failure::{self, Failure};
 use crate::check::pause::{self, RunResult};
 use crate::check::trace::Trace;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// The variables that a script inherits. Others can hold secrets, such as the agent token.
 const INHERITED: [&str; 4] = ["PATH", "HOME", "LANG", "TZ"];
@@ -93,7 +93,7 @@ pub(in crate::check) async fn check(
     spec: &ScriptSpec,
     public_only: bool,
     timeout: Duration,
-) -> Checked {
+) -> CheckOutput {
     if public_only {
         let text = "an untrusted project can run scripts only in its own regions";
         return failed(Failure::inconclusive(ReasonCode::AddressDenied, text));
@@ -102,7 +102,7 @@ pub(in crate::check) async fn check(
         let failure = unavailable("script checks are disabled on this agent".to_owned());
         return failed(failure.with_hint("start the agent with --scripts DIR"));
     };
-    let (watch, deadline) = (Stopwatch::start(), clock::by_timers() + timeout);
+    let (watch, deadline) = (Stopwatch::start(), clock::tokio_now() + timeout);
     let mut output = <[Output; 2]>::default();
     let running = Box::pin(scripts.run(spec, timeout, &mut output));
     let running = pause::until(deadline, checker.limits.stall_threshold, running);
@@ -122,25 +122,25 @@ pub(in crate::check) async fn check(
         paused: paused.filter(|_| outcome != Outcome::Up),
     };
     match Trace::begin().conclude(ran, timeout) {
-        Ok(()) => Checked {
+        Ok(()) => CheckOutput {
             observation,
-            ..Checked::bare(outcome)
+            ..CheckOutput::bare(outcome)
         },
-        Err(stalled) => Checked {
+        Err(stalled) => CheckOutput {
             trace: None,
             ..*stalled
         },
     }
 }
 
-fn failed(failure: Failure) -> Checked {
+fn failed(failure: Failure) -> CheckOutput {
     let observation = Observation {
         hint: failure.hint,
         ..Observation::default()
     };
-    Checked {
+    CheckOutput {
         observation: Some(Box::new(observation)),
-        ..Checked::bare(failure.outcome)
+        ..CheckOutput::bare(failure.outcome)
     }
 }
 

@@ -91,7 +91,7 @@ impl Exchange for SqlSpec {
         };
         Target {
             insecure: self.options.insecure || !self.ssl_mode.verifies(),
-            any_name: self.ssl_mode == SslMode::VerifyCa,
+            accepts_any_host: self.ssl_mode == SslMode::VerifyCa,
             read_limit: READ_LIMIT,
             enable_tls_hint: "this port expects a TLS handshake; check the port number",
             disable_tls_hint: "check the server's TLS configuration",

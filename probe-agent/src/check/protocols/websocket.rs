@@ -27,7 +27,7 @@ use crate::check::http_client::oauth;
 use crate::check::http_client::oauth::Attempt;
 use crate::check::transport::connect;
 use crate::check::{Checker, driver, protocol};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// Maximum total size of the messages that are searched, in bytes.
 const MESSAGES_MAX: usize = 1024 * 1024;
@@ -39,12 +39,12 @@ pub(crate) fn check<'a>(
     checker: &'a Checker,
     spec: &'a WsSpec,
     timeout: Duration,
-) -> BoxFuture<'a, Checked> {
-    let send = move |attempt: Attempt| -> BoxFuture<'a, Checked> {
+) -> BoxFuture<'a, CheckOutput> {
+    let send = move |attempt: Attempt| -> BoxFuture<'a, CheckOutput> {
         Box::pin(async move {
             let remaining = attempt
                 .deadline
-                .saturating_duration_since(clock::by_timers());
+                .saturating_duration_since(clock::tokio_now());
             let conversation = Conversation {
                 spec,
                 options: spec.options(),
@@ -64,7 +64,7 @@ pub(crate) fn check<'a>(
         None => send(Attempt {
             request: spec.request.clone(),
             secrets: SentSecrets::of(&spec.request),
-            deadline: clock::by_timers() + timeout,
+            deadline: clock::tokio_now() + timeout,
         }),
     }
 }

@@ -10,13 +10,13 @@ use rcgen::{
 use rustls::ServerConfig;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use vigilmon_model::monitor::{HttpDraft, OwnCertificatesDraft};
+use vigilmon_model::monitor::{CustomCertificatesDraft, HttpDraft};
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::secure::{Issuer, check_tls, identity, serve_tls};
 use super::support::*;
 use crate::check::Checker;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 type Identity = (CertificateDer<'static>, PrivateKeyDer<'static>);
 
@@ -63,15 +63,15 @@ fn serve_chain((leaf, key): Identity, cas: &[&Issuer]) -> SocketAddr {
 
 fn trusting(pem: String) -> HttpDraft {
     HttpDraft {
-        own: OwnCertificatesDraft {
+        certificates: CustomCertificatesDraft {
             authorities: Some(pem),
-            ..OwnCertificatesDraft::default()
+            ..CustomCertificatesDraft::default()
         },
         ..HttpDraft::default()
     }
 }
 
-async fn check_trusting(server: SocketAddr, cas: &[&Issuer]) -> Checked {
+async fn check_trusting(server: SocketAddr, cas: &[&Issuer]) -> CheckOutput {
     let pem = cas.iter().map(|ca| ca.pem()).collect();
     check(
         &format!("https://localhost:{}/", server.port()),
@@ -82,19 +82,19 @@ async fn check_trusting(server: SocketAddr, cas: &[&Issuer]) -> Checked {
 
 /// The year and name of the earliest expiry of a successful check.
 #[track_caller]
-fn earliest(checked: &Checked) -> (i32, Option<&str>) {
+fn earliest(checked: &CheckOutput) -> (i32, Option<&str>) {
     assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
     expiry(checked)
 }
 
 #[track_caller]
-fn expiry(checked: &Checked) -> (i32, Option<&str>) {
+fn expiry(checked: &CheckOutput) -> (i32, Option<&str>) {
     let expiry = checked.certificate.as_ref().unwrap();
     let year = expiry.validity.not_after.to_rfc3339()[..4].parse().unwrap();
     (year, expiry.name())
 }
 
-fn hint(checked: &Checked) -> &str {
+fn hint(checked: &CheckOutput) -> &str {
     &checked.observation.as_ref().unwrap().hint
 }
 
@@ -335,12 +335,12 @@ impl Verified {
         (self.leaf.0.clone(), self.leaf.1.clone_key())
     }
 
-    async fn check(&self, server: SocketAddr) -> Checked {
+    async fn check(&self, server: SocketAddr) -> CheckOutput {
         let http = trusting(self.root.pem());
         self.check_with("localhost", server, http).await
     }
 
-    async fn check_with(&self, host: &str, server: SocketAddr, http: HttpDraft) -> Checked {
+    async fn check_with(&self, host: &str, server: SocketAddr, http: HttpDraft) -> CheckOutput {
         let spec = spec(&format!("https://{host}:{}/", server.port()), http);
         self.checker.check_once(&spec, TEST_TIMEOUT).await
     }

@@ -17,7 +17,7 @@ use vigilmon_model::schedule::CheckSpec;
 use super::support::{TEST_TIMEOUT, checker, checker_of, down, inconclusive};
 use crate::check::Checker;
 use crate::check::transport::resolve::tests::resolver_of;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// The transport on which a query arrived.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -110,7 +110,7 @@ fn draft_for(server: SocketAddr) -> DnsDraft {
     }
 }
 
-async fn run_check(server: SocketAddr) -> Checked {
+async fn run_check(server: SocketAddr) -> CheckOutput {
     checker()
         .check_once(&spec(draft_for(server), TEST_TIMEOUT), TEST_TIMEOUT)
         .await

@@ -22,7 +22,7 @@ use super::support::{
 };
 use crate::check::Checker;
 use crate::check::protocols::domain::Rdap;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 const FUTURE: &str = "2199-01-01T00:00:00Z";
 
@@ -78,7 +78,7 @@ fn with_bootstrap(server: &Server) -> Checker {
 }
 
 /// Repeats a check until its result satisfies a condition.
-async fn check_until(checker: &Checker, spec: &CheckSpec, is_done: fn(&Checked) -> bool) {
+async fn check_until(checker: &Checker, spec: &CheckSpec, is_done: fn(&CheckOutput) -> bool) {
     let poll = async {
         while !is_done(&checker.check_once(spec, TEST_TIMEOUT).await) {
             tokio::time::sleep(Duration::from_millis(50)).await;

@@ -17,7 +17,7 @@ use super::support::{TEST_TIMEOUT, checker, down};
 use crate::check::driver::{self, Exchange, Session, Target};
 use crate::check::failure::Failure;
 use crate::check::{Checker, protocol};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 const PASSWORD: &str = "correct-horse";
 
@@ -55,7 +55,7 @@ impl Exchange for LineProtocol {
     }
 }
 
-async fn run(checker: &Checker, address: SocketAddr, timeout: Duration) -> Checked {
+async fn run(checker: &Checker, address: SocketAddr, timeout: Duration) -> CheckOutput {
     let address = HostPort::read("address", &address.to_string(), &mut Problems::none());
     let exchange = LineProtocol(address.unwrap(), Options::default());
     driver::check(checker, &exchange, timeout).await

@@ -8,13 +8,13 @@ use vigilmon_runtime::clock::Stopwatch;
 
 use super::support::*;
 use crate::check::{Checker, TimeLimits};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
-async fn check_within(url: &str, timeout: Duration) -> (Checked, Duration) {
+async fn check_within(url: &str, timeout: Duration) -> (CheckOutput, Duration) {
     check_for(url, HttpDraft::default(), timeout).await
 }
 
-async fn check_for(url: &str, http: HttpDraft, timeout: Duration) -> (Checked, Duration) {
+async fn check_for(url: &str, http: HttpDraft, timeout: Duration) -> (CheckOutput, Duration) {
     let (checker, spec) = (checker(), spec(url, http));
     let watch = Stopwatch::start();
     let checked = checker.check_once(&spec, timeout).await;
@@ -75,7 +75,7 @@ async fn an_unresponsive_server_times_out_in_the_first_byte_phase() {
     let address = serve(|mut stream| {
         let _ = stream.read_to_end(&mut Vec::new());
     });
-    let (checked, took) = check_within(&format!("http://{address}/"), SHORT_TIMEOUT).await;
+    let (checked, duration) = check_within(&format!("http://{address}/"), SHORT_TIMEOUT).await;
     assert_eq!(
         down(&checked),
         (
@@ -84,7 +84,10 @@ async fn an_unresponsive_server_times_out_in_the_first_byte_phase() {
         )
     );
     assert!(checked.phases.connect.is_some() && checked.phases.first_byte.is_none());
-    assert!(took >= SHORT_TIMEOUT && took < TEST_TIMEOUT / 2, "{took:?}");
+    assert!(
+        duration >= SHORT_TIMEOUT && duration < TEST_TIMEOUT / 2,
+        "{duration:?}"
+    );
 }
 
 #[tokio::test]
@@ -132,9 +135,9 @@ fn endless(status: &'static str) -> String {
 #[tokio::test]
 async fn an_endless_body_is_not_waited_for() {
     for http in [HttpDraft::default(), contains("still here")] {
-        let (checked, took) = check_for(&endless("200 OK"), http, TEST_TIMEOUT).await;
+        let (checked, duration) = check_for(&endless("200 OK"), http, TEST_TIMEOUT).await;
         assert_eq!(checked.outcome, Outcome::Up);
-        assert!(took < TEST_TIMEOUT / 2, "{took:?}");
+        assert!(duration < TEST_TIMEOUT / 2, "{duration:?}");
     }
 }
 
@@ -148,14 +151,14 @@ async fn a_wrong_status_is_the_reason_whatever_the_body_does() {
             ..HttpDraft::default()
         },
     ] {
-        let (checked, took) = check_for(&endless("500 No"), http, TEST_TIMEOUT).await;
+        let (checked, duration) = check_for(&endless("500 No"), http, TEST_TIMEOUT).await;
         assert_eq!(
             down(&checked),
             (ReasonCode::HttpStatus, "500 Internal Server Error")
         );
         let excerpt = checked.observation.unwrap().body_excerpt;
         assert!(excerpt.starts_with("still here\n"), "{excerpt}");
-        assert!(took < TEST_TIMEOUT / 2, "{took:?}");
+        assert!(duration < TEST_TIMEOUT / 2, "{duration:?}");
     }
     let truncated = "HTTP/1.1 500 No\r\ncontent-length: 10\r\n\r\nabc";
     let undecodable = "HTTP/1.1 500 No\r\ncontent-encoding: gzip\r\n\r\nabc";
@@ -285,11 +288,11 @@ async fn the_timeout_bounds_all_hops_together() {
         std::thread::sleep(Duration::from_millis(300));
         response("302 Found", &["location: /next"], b"")
     });
-    let (checked, took) = check_within(&format!("http://{address}/"), SHORT_TIMEOUT).await;
+    let (checked, duration) = check_within(&format!("http://{address}/"), SHORT_TIMEOUT).await;
     assert_eq!(down(&checked).0, ReasonCode::Timeout);
     let hops = checked.observation.unwrap().redirects.len();
     assert!((1..10).contains(&hops), "{hops} hops");
-    assert!(took < TEST_TIMEOUT / 2, "{took:?}");
+    assert!(duration < TEST_TIMEOUT / 2, "{duration:?}");
 }
 
 #[tokio::test]
@@ -372,9 +375,9 @@ async fn endless_headers_stop_at_the_limit() {
             let _ = stream.write_all(b"HTTP/1.1 102 Wait\r\n");
             while stream.write_all(piece).is_ok() {}
         });
-        let (checked, took) = check_within(&format!("http://{address}/"), SHORT_TIMEOUT).await;
+        let (checked, duration) = check_within(&format!("http://{address}/"), SHORT_TIMEOUT).await;
         assert_eq!(down(&checked).0, code, "{checked:?}");
-        assert!(took < TEST_TIMEOUT / 2, "{took:?}");
+        assert!(duration < TEST_TIMEOUT / 2, "{duration:?}");
     }
 }
 

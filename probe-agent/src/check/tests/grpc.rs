@@ -14,9 +14,9 @@ use vigilmon_model::monitor::GrpcDraft;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
-async fn run_check(address: SocketAddr, service: &str, timeout: Duration) -> Checked {
+async fn run_check(address: SocketAddr, service: &str, timeout: Duration) -> CheckOutput {
     let draft = GrpcDraft {
         address: Some(address.to_string()),
         service: Some(service.to_owned()),
@@ -51,7 +51,7 @@ async fn only_serving_is_up_and_every_other_response_has_a_hint() {
         assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
         let phases = checked.phases;
         assert!(phases.connect.is_some() && phases.first_byte.is_some());
-        assert!(phases.transfer.is_some() && checked.took.is_some());
+        assert!(phases.transfer.is_some() && checked.duration.is_some());
     }
     let without = server(Routes::default(), &mut servers).await;
     for (address, service, expected, hint) in [

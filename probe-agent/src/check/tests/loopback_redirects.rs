@@ -16,7 +16,7 @@ use super::multistep::{spec_with, step};
 use super::support::*;
 use crate::check::Checker;
 use crate::check::transport::resolve::tests::resolver_of;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// The only allowed address. It stands for a public one.
 const SITE: Ipv4Addr = Ipv4Addr::new(127, 9, 0, 1);
@@ -35,7 +35,7 @@ fn site_redirecting_to(location: &str) -> SocketAddr {
 }
 
 /// `dev.test` has a loopback address, and `mixed.test` also a multicast address.
-async fn run(spec: &CheckSpec) -> Checked {
+async fn run(spec: &CheckSpec) -> CheckOutput {
     let resolver = name_server(|question, _| {
         let mut ips = vec![Ipv4Addr::LOCALHOST];
         if question.queries[0].name().to_ascii() == "mixed.test." {

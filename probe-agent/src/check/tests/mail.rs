@@ -7,7 +7,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::scripted::*;
 use super::support::*;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 fn draft(protocol: MailProtocol, address: SocketAddr, starttls: bool) -> MailDraft {
     MailDraft {
@@ -33,7 +33,7 @@ async fn converse(
     protocol: MailProtocol,
     starttls: bool,
     replies: &'static [&str],
-) -> (Checked, String) {
+) -> (CheckOutput, String) {
     let server = scripted(move |peer| {
         reply_in_turn(peer, replies);
         peer.line();
@@ -43,7 +43,7 @@ async fn converse(
     (checked, String::from_utf8(server.received()).unwrap())
 }
 
-fn hint(checked: Checked) -> String {
+fn hint(checked: CheckOutput) -> String {
     checked.observation.unwrap().hint
 }
 

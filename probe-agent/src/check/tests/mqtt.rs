@@ -9,7 +9,7 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, assert_survives_broken_servers, scripted};
 use super::support::{TEST_TIMEOUT, checker, down, spec_of};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 const ACCEPTED: &[u8] = b"\x20\x02\0\0";
 const GRANTED: &[u8] = b"\x90\x03\0\x01\0";
@@ -37,7 +37,7 @@ fn accept(peer: &mut Peer) {
     read_packet(peer);
 }
 
-async fn check(script: impl Fn(&mut Peer) + Send + Sync + 'static) -> Checked {
+async fn check(script: impl Fn(&mut Peer) + Send + Sync + 'static) -> CheckOutput {
     let server = scripted(script);
     checker()
         .check_once(&monitor(server.address), TEST_TIMEOUT)
@@ -132,7 +132,7 @@ async fn endless_retained_messages_end_at_the_read_limit() {
     );
 }
 
-async fn check_wildcard(script: impl Fn(&mut Peer) + Send + Sync + 'static) -> Checked {
+async fn check_wildcard(script: impl Fn(&mut Peer) + Send + Sync + 'static) -> CheckOutput {
     let server = scripted(move |peer| {
         accept(peer);
         peer.send([GRANTED, b"\x31\x05\0\x01aon"].concat());

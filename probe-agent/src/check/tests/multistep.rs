@@ -12,7 +12,7 @@ use vigilmon_model::schedule::CheckSpec;
 use super::secure::{authority, config, identity, serve_tls};
 use super::support::*;
 use crate::check::protocols::multistep::time_limit;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 const PASSWORD: &str = "canary p&ss\"word";
 
@@ -54,13 +54,13 @@ fn spec_at(address: SocketAddr, steps: Vec<StepDraft>) -> CheckSpec {
     spec_with(&format!("http://{address}"), steps, OptionsDraft::default())
 }
 
-async fn run(address: SocketAddr, steps: Vec<StepDraft>) -> Checked {
+async fn run(address: SocketAddr, steps: Vec<StepDraft>) -> CheckOutput {
     checker()
         .check_once(&spec_at(address, steps), TEST_TIMEOUT)
         .await
 }
 
-fn outcomes(checked: &Checked) -> Vec<&'static str> {
+fn outcomes(checked: &CheckOutput) -> Vec<&'static str> {
     let steps = checked.observation.as_ref().unwrap().steps.iter();
     steps
         .map(|step| step.outcome.map_or("skipped", OutcomeKind::as_str))
@@ -380,7 +380,7 @@ async fn the_certificate_of_every_step_counts() {
     };
     let (base, earlier) = (server(2200), server(2100));
     let mut options = OptionsDraft::default();
-    options.own.authorities = Some(root.pem());
+    options.certificates.authorities = Some(root.pem());
     let spec = spec_with(&base, vec![step(&earlier), step("/")], options);
     let expiry = checker()
         .check_once(&spec, TEST_TIMEOUT)
@@ -407,7 +407,7 @@ async fn an_expiring_certificate_fails_its_own_step() {
         cert_min_validity: Some(Duration::from_hours(48)),
         ..OptionsDraft::default()
     };
-    options.own.authorities = Some(root.pem());
+    options.certificates.authorities = Some(root.pem());
     let base = format!("https://localhost:{}/", address.port());
     let spec = spec_with(&base, vec![step("/"), step("/")], options);
     let checked = checker().check_once(&spec, TEST_TIMEOUT).await;

@@ -13,7 +13,7 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, assert_survives_broken_servers, scripted, tls_for_localhost};
 use super::support::{TEST_TIMEOUT, checker, down, spec_of};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 const NONCE: &[u8; 20] = b"0123456789abcdefghij";
 const SWITCH_NONCE: &[u8; 20] = b"ABCDEFGHIJ9876543210";
@@ -28,7 +28,7 @@ pub(super) fn spec(address: SocketAddr, ssl_mode: &str) -> CheckSpec {
     })
 }
 
-async fn check(address: SocketAddr, ssl_mode: &str) -> Checked {
+async fn check(address: SocketAddr, ssl_mode: &str) -> CheckOutput {
     checker()
         .check_once(&spec(address, ssl_mode), TEST_TIMEOUT)
         .await

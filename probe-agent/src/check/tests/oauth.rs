@@ -211,7 +211,7 @@ async fn the_token_request_is_not_part_of_the_latency() {
     let watch = Stopwatch::start();
     let checked = checker.check_once(&spec, TEST_TIMEOUT).await;
     assert_eq!(checked.outcome, Outcome::Up);
-    assert!(checked.took.unwrap() + DELAY <= watch.elapsed());
+    assert!(checked.duration.unwrap() + DELAY <= watch.elapsed());
 }
 
 #[tokio::test]

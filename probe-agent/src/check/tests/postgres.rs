@@ -9,7 +9,7 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, assert_survives_broken_servers, scripted};
 use super::support::{TEST_TIMEOUT, checker, down, spec_of};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 pub(super) fn spec(address: SocketAddr, ssl_mode: &str) -> CheckSpec {
     spec_of(SqlDraft {
@@ -20,7 +20,7 @@ pub(super) fn spec(address: SocketAddr, ssl_mode: &str) -> CheckSpec {
     })
 }
 
-async fn check(address: SocketAddr, ssl_mode: &str) -> Checked {
+async fn check(address: SocketAddr, ssl_mode: &str) -> CheckOutput {
     checker()
         .check_once(&spec(address, ssl_mode), TEST_TIMEOUT)
         .await

@@ -9,13 +9,13 @@ use vigilmon_model::monitor::HttpDraft;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 const SHORT_TIMEOUT: Duration = Duration::from_millis(300);
 /// Base64 of `ann:hunter2`.
 const ENCODED: &str = "YW5uOmh1bnRlcjI=";
 
-async fn through(scheme: &str, proxy: SocketAddr, url: &str, timeout: Duration) -> Checked {
+async fn through(scheme: &str, proxy: SocketAddr, url: &str, timeout: Duration) -> CheckOutput {
     let http = HttpDraft {
         proxy: Some(format!("{scheme}://ann:hunter2@{proxy}").into()),
         ..HttpDraft::default()

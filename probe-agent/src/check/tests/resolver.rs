@@ -12,7 +12,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::dns::{self, QueryTransport, name_server};
 use super::support::*;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 fn zone(question: &Message) -> Vec<u8> {
     let query = &question.queries[0];
@@ -34,7 +34,7 @@ fn zone(question: &Message) -> Vec<u8> {
     dns::dns_response(question, code, &records)
 }
 
-async fn connect(host: &str, port: u16, resolver: String, timeout: Duration) -> Checked {
+async fn connect(host: &str, port: u16, resolver: String, timeout: Duration) -> CheckOutput {
     let spec = spec_of(TcpDraft {
         address: Some(format!("{host}:{port}")),
         options: OptionsDraft {

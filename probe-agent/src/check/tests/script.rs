@@ -14,7 +14,7 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::support::{TEST_TIMEOUT, checker, down, inconclusive, spec_of};
 use crate::check::Scripts;
-use crate::probe::{Checked, Probe};
+use crate::probe::{CheckOutput, Probe};
 
 /// Starts processes that ignore SIGTERM: in the group, detached, and without the environment.
 const FORKS: &str = "trap '' TERM
@@ -49,7 +49,7 @@ fn with_script(body: &str) -> TempDir {
 }
 
 /// Returns after the cleanup.
-async fn run(directory: &TempDir, spec: &CheckSpec, timeout: Duration) -> Checked {
+async fn run(directory: &TempDir, spec: &CheckSpec, timeout: Duration) -> CheckOutput {
     let region = Region::parse("us-east").unwrap();
     let scripts = Arc::new(Scripts::new(directory.path().to_owned(), region));
     let checker = checker().with_scripts(Some(scripts.clone()));

@@ -13,7 +13,7 @@ use vigilmon_model::monitor::HttpDraft;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 pub(super) type Issuer = CertifiedIssuer<'static, KeyPair>;
 
@@ -80,7 +80,7 @@ pub(super) fn serve_tls(config: ServerConfig) -> (SocketAddr, Arc<Mutex<Vec<bool
     (address, resumed)
 }
 
-pub(super) async fn check_tls(address: SocketAddr, root: &Issuer, http: HttpDraft) -> Checked {
+pub(super) async fn check_tls(address: SocketAddr, root: &Issuer, http: HttpDraft) -> CheckOutput {
     let checker = checker_of(AddressPolicy::local(), vec![root.der().clone()]);
     let url = format!("https://localhost:{}/", address.port());
     checker.check_once(&spec(&url, http), TEST_TIMEOUT).await

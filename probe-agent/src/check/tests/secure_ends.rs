@@ -12,7 +12,7 @@ use vigilmon_model::monitor::HttpDraft;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 fn config(alpn: &[&[u8]]) -> Arc<ServerConfig> {
     let CertifiedKey { cert, signing_key } =
@@ -29,7 +29,7 @@ fn config(alpn: &[&[u8]]) -> Arc<ServerConfig> {
     Arc::new(config)
 }
 
-async fn check_tls(address: SocketAddr, http: HttpDraft) -> Checked {
+async fn check_tls(address: SocketAddr, http: HttpDraft) -> CheckOutput {
     let http = HttpDraft {
         insecure: Some(true),
         ..http

@@ -12,11 +12,11 @@ use vigilmon_model::schedule::CheckSpec;
 use super::multistep::{spec_with, step};
 use super::support::*;
 use crate::check::{Checker, TimeLimits};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// Runs a check against a server that returns the status in the path, such as `/504`. The agent
 /// stalls while it waits for the first response.
-async fn stalled(spec: impl FnOnce(SocketAddr) -> CheckSpec) -> Checked {
+async fn stalled(spec: impl FnOnce(SocketAddr) -> CheckSpec) -> CheckOutput {
     let (received, mut requests) = unbounded_channel();
     let (resume, resumed) = mpsc::channel::<()>();
     let (address, _) = serve_with(move |request| {

@@ -6,13 +6,13 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use vigilmon_model::address::AddressPolicy;
-use vigilmon_model::monitor::{HttpDraft, KindDraft, Known, MonitorDraft};
+use vigilmon_model::monitor::{HttpDraft, KindDraft, MonitorDraft, ValidationContext};
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_model::schedule::CheckSpec;
 
 use crate::check::{Checker, Options, TimeLimits};
-use crate::probe::{Checked, Probe, RunContext};
+use crate::probe::{CheckOutput, Probe, RunContext};
 
 impl Checker {
     /// Runs a check in the context of a scheduled run.
@@ -20,7 +20,7 @@ impl Checker {
         &self,
         spec: &CheckSpec,
         timeout: Duration,
-    ) -> Checked {
+    ) -> CheckOutput {
         self.check(&RunContext::default(), spec, timeout).await
     }
 }
@@ -112,7 +112,7 @@ pub(in crate::check) fn spec_of(kind: impl Into<KindDraft>) -> CheckSpec {
         regions: Some(vec!["us-east".into()]),
         ..MonitorDraft::default()
     };
-    let checked = draft.check(&Known::default()).unwrap();
+    let checked = draft.check(&ValidationContext::default()).unwrap();
     CheckSpec {
         kind: checked.kind,
         timeout: checked.timeout,
@@ -150,16 +150,16 @@ pub(in crate::check) fn checker_of(
 /// The timeout for checks that are not expected to time out.
 pub(in crate::check) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-pub(in crate::check) async fn check(url: &str, http: HttpDraft) -> Checked {
+pub(in crate::check) async fn check(url: &str, http: HttpDraft) -> CheckOutput {
     checker().check_once(&spec(url, http), TEST_TIMEOUT).await
 }
 
-pub(in crate::check) async fn get(address: SocketAddr) -> Checked {
+pub(in crate::check) async fn get(address: SocketAddr) -> CheckOutput {
     check(&format!("http://{address}/health"), HttpDraft::default()).await
 }
 
 /// Code and text of a Down outcome.
-pub(in crate::check) fn down(checked: &Checked) -> (ReasonCode, &str) {
+pub(in crate::check) fn down(checked: &CheckOutput) -> (ReasonCode, &str) {
     let Outcome::Down(reason) = &checked.outcome else {
         panic!("{checked:?}");
     };
@@ -167,7 +167,7 @@ pub(in crate::check) fn down(checked: &Checked) -> (ReasonCode, &str) {
 }
 
 /// Code and text of an inconclusive outcome.
-pub(in crate::check) fn inconclusive(checked: &Checked) -> (ReasonCode, &str) {
+pub(in crate::check) fn inconclusive(checked: &CheckOutput) -> (ReasonCode, &str) {
     let Outcome::Inconclusive(reason) = &checked.outcome else {
         panic!("{checked:?}");
     };

@@ -11,7 +11,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use super::scripted::assert_survives_broken_servers;
 use super::secure::{authority, config, identity};
 use super::support::*;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// Long enough for a local server to respond, and short enough to let it expire in a test.
 const SHORT_TIMEOUT: Duration = Duration::from_millis(700);
@@ -26,7 +26,7 @@ fn expecting(address: SocketAddr, send: &str, expect: &str) -> TcpDraft {
     }
 }
 
-async fn run_check(draft: TcpDraft, timeout: Duration) -> Checked {
+async fn run_check(draft: TcpDraft, timeout: Duration) -> CheckOutput {
     checker().check_once(&spec_of(draft), timeout).await
 }
 
@@ -45,7 +45,7 @@ async fn a_connection_is_enough_and_ends_without_a_reset() {
     });
     let checked = run_check(expecting(address, "", ""), TEST_TIMEOUT).await;
     assert_eq!(checked.outcome, Outcome::Up);
-    assert!(checked.took.unwrap() < TEST_TIMEOUT && checked.phases.connect.is_some());
+    assert!(checked.duration.unwrap() < TEST_TIMEOUT && checked.phases.connect.is_some());
     let closed: (usize, Result<usize, ErrorKind>) = ends.recv_timeout(TEST_TIMEOUT).unwrap();
     assert_eq!(closed, (0, Ok(0)));
 }
@@ -142,7 +142,7 @@ async fn the_line_ending_hint_appears_only_without_a_response() {
         let _ = stream.read_to_end(&mut Vec::new());
     });
     let spec = spec_of(expecting(silent, "PING", "+PONG"));
-    let hints = |checked: Checked| checked.observation.unwrap().hint.contains("line ending");
+    let hints = |checked: CheckOutput| checked.observation.unwrap().hint.contains("line ending");
     assert!(hints(checker().check_once(&spec, SHORT_TIMEOUT).await));
     let strict = checker_of(AddressPolicy::default(), Vec::new());
     assert!(!hints(strict.check_once(&spec, SHORT_TIMEOUT).await));

@@ -6,7 +6,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::scripted::STALL_TIMEOUT;
 use super::support::*;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// Ignores the first `lost` requests, and responds to the next one with `replies`.
 fn server(lost: usize, replies: Vec<Vec<u8>>) -> SocketAddr {
@@ -22,7 +22,7 @@ fn server(lost: usize, replies: Vec<Vec<u8>>) -> SocketAddr {
     address
 }
 
-async fn run(address: SocketAddr, expect: &str, timeout: Duration) -> Checked {
+async fn run(address: SocketAddr, expect: &str, timeout: Duration) -> CheckOutput {
     let spec = spec_of(UdpDraft {
         address: Some(address.to_string()),
         send: Some(r"ping\x00".to_owned()),

@@ -10,7 +10,7 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, STALL_TIMEOUT, assert_survives_broken_servers, scripted};
 use super::support::{TEST_TIMEOUT, checker, down, header_of, read_request, spec_of};
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 const UPGRADE: &str = "Upgrade: WebSocket\r\nConnection: keep-alive, upgrade\r\n";
 
@@ -36,7 +36,7 @@ fn accept(peer: &mut Peer, headers: &str, frames: &[u8]) {
 async fn check(
     expect: Option<&str>,
     script: impl Fn(&mut Peer) + Send + Sync + 'static,
-) -> Checked {
+) -> CheckOutput {
     let server = scripted(script);
     checker()
         .check_once(&monitor(server.address, expect), TEST_TIMEOUT)

@@ -155,7 +155,7 @@ async fn resolve(
     let ip: IpAddr = match host {
         Host::Domain(name) => {
             trace.enter(Phase::Dns);
-            let left = deadline.saturating_duration_since(clock::by_timers());
+            let left = deadline.saturating_duration_since(clock::tokio_now());
             // Time out before the check does: only the resolver can tell whose fault a timeout is.
             let time_limit = left - left / 10;
             let (resolver, policy) = (&checker.resolver, &checker.addresses);

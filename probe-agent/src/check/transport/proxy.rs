@@ -96,7 +96,7 @@ pub(crate) async fn tunnel(
             match handshake(&mut stream, &proxy.connect_request(&target)).await {
                 Ok(()) => Ok(()),
                 Err(fault) => {
-                    let soon = clock::by_timers() + checker.limits.drain_timeout;
+                    let soon = clock::tokio_now() + checker.limits.drain_timeout;
                     let mut headers = HeaderMap::new();
                     if matches!(fault, TunnelFault::Status(500..)) {
                         let reading = read_headers(&mut stream, &mut headers);
@@ -187,7 +187,7 @@ fn own_error(
 
 /// Leaves time to attribute a stall to the proxy before the whole check times out.
 fn shortly_before(deadline: Instant) -> Instant {
-    deadline - deadline.saturating_duration_since(clock::by_timers()) / 20
+    deadline - deadline.saturating_duration_since(clock::tokio_now()) / 20
 }
 
 fn connect_failure(

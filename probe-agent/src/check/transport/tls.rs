@@ -29,7 +29,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tracing::warn;
 use vigilmon_model::certificate::{Expiry, Revocation};
-use vigilmon_model::monitor::OwnCertificates;
+use vigilmon_model::monitor::CustomCertificates;
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
@@ -64,9 +64,9 @@ pub(crate) struct Peer<'a> {
     /// Whether certificate verification is skipped.
     pub(crate) insecure: bool,
     /// Whether a trusted certificate is accepted for any hostname.
-    pub(crate) any_name: bool,
+    pub(crate) accepts_any_host: bool,
     /// The monitor's CAs and client certificate.
-    pub(crate) own: &'a OwnCertificates,
+    pub(crate) certificates: &'a CustomCertificates,
     /// Where to look up the server's certificate after a successful handshake.
     pub(crate) revocations: Option<&'a Revocations>,
 }
@@ -147,7 +147,9 @@ impl Tls {
         peer: Peer<'_>,
         trace: &mut Trace,
     ) -> Result<TlsStream<TcpStream>, Failure> {
-        let own = self.monitor_certificates.read(peer.own, &self.trust)?;
+        let own = self
+            .monitor_certificates
+            .read(peer.certificates, &self.trust)?;
         let host = peer.host;
         trace.enter(Phase::Tls);
         // IPv6 addresses are bracketed in URLs, but not in certificates.
@@ -159,7 +161,7 @@ impl Tls {
         // Nagle's algorithm would delay the handshake's small consecutive records.
         let _ = stream.set_nodelay(true);
         let trust = own.trust.as_ref().unwrap_or(&self.trust);
-        let verifier = Arc::new(Verifier::new(trust, peer.insecure, peer.any_name));
+        let verifier = Arc::new(Verifier::new(trust, peer.insecure, peer.accepts_any_host));
         let after_redirect = !trace.redirects.is_empty();
         let client_auth = Arc::new(ClientAuth::new(own.client, after_redirect));
         trace.client_auth = Some(Arc::clone(&client_auth));

@@ -32,7 +32,7 @@ fn ca_of(fake: &Fake) -> Vec<u8> {
 }
 
 #[track_caller]
-fn only_problem(arguments: &[&str], environment: &Surroundings) -> Problem {
+fn only_problem(arguments: &[&str], environment: &Environment) -> Problem {
     let problems = parse(arguments).check(environment).unwrap_err();
     assert_eq!(problems.as_slice().len(), 1, "{problems}");
     problems.as_slice()[0].clone()
@@ -65,13 +65,13 @@ fn the_sample_config_file_works_unchanged_with_a_wrapped_join_token() {
     let wrapped = format!("\u{feff}{}\r\n{}\r\n", &text[..80], &text[80..]);
     std::fs::write(directory.path().join("agent.token"), wrapped).unwrap();
     let flags = parse(&[&format!("--config={}", path.display())]);
-    let plan = flags.check(&Surroundings::default()).unwrap();
+    let plan = flags.check(&Environment::default()).unwrap();
     assert_eq!(plan.options.token.expose(), TOKEN);
 }
 
 #[test]
 fn a_missing_or_damaged_token_is_the_only_problem_and_is_not_shown() {
-    let missing = only_problem(&[], &Surroundings::default());
+    let missing = only_problem(&[], &Environment::default());
     assert_eq!(
         missing.message,
         "a join token or an agent token is required"
@@ -102,7 +102,7 @@ fn a_problem_with_a_token_file_gives_the_file_to_fix() {
             "LoadCredential=".to_owned(),
         ),
     ] {
-        let problem = only_problem(&[&format!("--token-file={path}")], &Surroundings::default());
+        let problem = only_problem(&[&format!("--token-file={path}")], &Environment::default());
         assert!(problem.message.contains(&expected), "{problem}");
     }
 }
@@ -133,7 +133,7 @@ fn a_token_in_the_wrong_setting_is_not_shown() {
         "name",
     ] {
         let problem = only_problem(&[&format!("--{flag}={text}")], &token(&text));
-        let shown = vigilmon_runtime::settings::complaint("", &problem.into());
+        let shown = vigilmon_runtime::settings::settings_error("", &problem.into());
         assert!(!shown.contains(&text[4..24]), "{shown}");
     }
     let name = only_problem(&[&format!("--name=vta_{}", "0".repeat(32))], &token(&text));

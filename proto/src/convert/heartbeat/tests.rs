@@ -3,7 +3,7 @@ use std::time::Duration;
 use vigilmon_common::heartbeat::{CRON_GRACE_DEFAULT, Method, Signal};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Severity;
-use vigilmon_common::monitor::draft::Known;
+use vigilmon_common::monitor::draft::ValidationContext;
 use vigilmon_common::time::Time;
 
 use super::*;
@@ -11,7 +11,9 @@ use super::*;
 const HOUR: Duration = Duration::from_secs(3600);
 
 fn check(draft: &HeartbeatDraft) -> HeartbeatSpec {
-    draft.check(&Known::default()).expect("the draft is valid")
+    draft
+        .check(&ValidationContext::default())
+        .expect("the draft is valid")
 }
 
 fn every(every: Duration) -> v1::HeartbeatSpec {
@@ -146,7 +148,7 @@ fn an_interval_schedule_rejects_a_time_zone() {
     let (update, mut problems) = (with_spec(cron("", "Europe/Berlin")), Problems::none());
     let draft = edited_noting(&stored(), &update, &mask, &mut problems);
     let draft = problems.or(draft).unwrap();
-    let problems = draft.check(&Known::default()).unwrap_err();
+    let problems = draft.check(&ValidationContext::default()).unwrap_err();
     assert_eq!(
         problems.to_string(),
         "tz: a time zone applies only to a cron expression; remove `tz`, or use `cron` instead \

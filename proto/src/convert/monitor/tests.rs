@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use vigilmon_common::monitor::Kind;
-use vigilmon_common::monitor::draft::{HttpDraft, INTERVAL_DEFAULT, Known};
+use vigilmon_common::monitor::draft::{HttpDraft, INTERVAL_DEFAULT, ValidationContext};
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 
@@ -16,9 +16,9 @@ fn regions() -> Vec<Region> {
 
 fn check(draft: &MonitorDraft) -> MonitorSpec {
     let regions = regions();
-    let known = Known {
+    let known = ValidationContext {
         regions: Some(&regions),
-        ..Known::default()
+        ..ValidationContext::default()
     };
     draft.check(&known).expect("the draft is valid")
 }
@@ -67,7 +67,7 @@ fn edit(stored: &MonitorSpec, wire: &v1::Monitor, mask: &[&str]) -> Result<Monit
 
 /// Applies an update that changes nothing.
 fn after_empty_update(spec: &MonitorSpec) -> Result<MonitorSpec, Problems> {
-    super::edited(spec, &v1::Monitor::default(), &[])?.check(&Known::default())
+    super::edited(spec, &v1::Monitor::default(), &[])?.check(&ValidationContext::default())
 }
 
 fn draft(http: HttpDraft) -> MonitorDraft {
@@ -332,12 +332,12 @@ fn a_view_is_converted_to_a_monitor_state() {
         regions: vec![RegionView {
             declines: false,
             region: regions()[0].clone(),
-            standing: VoteState::Stale,
+            vote_state: VoteState::Stale,
             age: Some(Duration::from_secs(9)),
-            took: None,
+            duration: None,
             outcome: None,
             reason: None,
-            because: "its agent is gone".to_owned(),
+            no_vote_reason: "its agent is gone".to_owned(),
         }],
         certificate_expires_at: Some(Time::from_secs(7)),
         domain_expires_at: None,
@@ -382,7 +382,7 @@ fn a_specification_round_trips() {
         let spec = check(&draft(http));
         let again = after_empty_update(&spec).unwrap();
         assert_eq!(again, spec);
-        assert_eq!(again.meaning(), spec.meaning());
+        assert_eq!(again.check_hash(), spec.check_hash());
     }
 }
 
@@ -483,7 +483,7 @@ proptest! {
             ..MonitorDraft::default()
         };
         let regions = regions();
-        let known = Known { regions: Some(&regions), ..Known::default() };
+        let known = ValidationContext { regions: Some(&regions), ..ValidationContext::default() };
         if let Ok(spec) = wild.check(&known) {
             prop_assert_eq!(after_empty_update(&spec), Ok(spec));
         }

@@ -32,13 +32,17 @@ const FAULTS_MAX: usize = 20;
 pub fn agent_message_to_wire(message: &AgentMessage, sent: Time) -> v1::AgentMessage {
     let message = match message {
         AgentMessage::Hello(hello) => Message::Hello(hello_to_wire(hello)),
-        AgentMessage::Summary { entries, last, ask } => Message::VoteSummary(v1::VoteSummary {
+        AgentMessage::Summary {
+            entries,
+            last,
+            request_id,
+        } => Message::VoteSummary(v1::VoteSummary {
             entries: entries.iter().map(Into::into).collect(),
             last: *last,
-            ask: *ask,
+            ask: *request_id,
         }),
         AgentMessage::Results(batch) => Message::Results(batch_to_wire(batch)),
-        AgentMessage::Pulse(keepalive) => Message::Pulse(v1::AgentPulse {
+        AgentMessage::Keepalive(keepalive) => Message::Pulse(v1::AgentPulse {
             wall_clock_ms: keepalive.clock.as_millis(),
             applied: keepalive.have.iter().map(position_to_wire).collect(),
             health: Some(health_to_wire(&keepalive.health)),
@@ -50,9 +54,9 @@ pub fn agent_message_to_wire(message: &AgentMessage, sent: Time) -> v1::AgentMes
             })
         }
         AgentMessage::Gap(gap) => Message::Gap(gap_to_wire(gap, sent)),
-        AgentMessage::Answer { nonce, answer } => Message::CheckAnswer(v1::CheckAnswer {
+        AgentMessage::CheckResponse { nonce, response } => Message::CheckAnswer(v1::CheckAnswer {
             nonce: *nonce,
-            answer: Some(match answer {
+            answer: Some(match response {
                 Ok(result) => v1::check_answer::Answer::Result(result_to_wire(result, sent)),
                 Err(reason) => v1::check_answer::Answer::Refused(reason.into()),
             }),
@@ -62,7 +66,7 @@ pub fn agent_message_to_wire(message: &AgentMessage, sent: Time) -> v1::AgentMes
             meaning: report.check_hash.0,
             text: report.reason.text.clone(),
         }),
-        AgentMessage::AskSnapshot => Message::AskSnapshot(v1::AskSnapshot { scope: 0 }),
+        AgentMessage::RequestSnapshot => Message::AskSnapshot(v1::AskSnapshot { scope: 0 }),
     };
     v1::AgentMessage {
         message: Some(message),
@@ -87,10 +91,10 @@ pub fn agent_message_from_wire(
                 .map(TryFrom::try_from)
                 .collect::<Result<_, _>>()?,
             last: summary.last,
-            ask: summary.ask,
+            request_id: summary.ask,
         },
         Message::Results(batch) => AgentMessage::Results(batch_from_wire(batch, agent, received)?),
-        Message::Pulse(keepalive) => AgentMessage::Pulse(Keepalive {
+        Message::Pulse(keepalive) => AgentMessage::Keepalive(Keepalive {
             clock: Time::from_millis(keepalive.wall_clock_ms),
             have: only_position("AgentPulse", "applied", &keepalive.applied)?,
             health: health_from_wire(keepalive.health.unwrap_or_default())?,
@@ -107,13 +111,13 @@ pub fn agent_message_from_wire(
                 .collect::<Result<_, _>>()?,
         },
         Message::Gap(gap) => AgentMessage::Gap(gap_from_wire(&gap, received)?),
-        Message::CheckAnswer(answer) => answer_from_wire(answer, agent, received)?,
+        Message::CheckAnswer(answer) => check_response_from_wire(answer, agent, received)?,
         Message::AddressReport(report) => AgentMessage::AddressReport(AddressReport {
             monitor: MonitorId::from_bytes(id16("AddressReport", "monitor", &report.monitor)?),
             check_hash: CheckHash(report.meaning),
             reason: Reason::new(ReasonCode::AddressFailing, report.text),
         }),
-        Message::AskSnapshot(_) => AgentMessage::AskSnapshot,
+        Message::AskSnapshot(_) => AgentMessage::RequestSnapshot,
     })
 }
 
@@ -246,7 +250,7 @@ fn health_from_wire(wire: v1::AgentHealth) -> Result<Health, InvalidMessage> {
 }
 
 fn gap_to_wire(gap: &Gap, sent: Time) -> v1::Gap {
-    let reason = match gap.why {
+    let reason = match gap.reason {
         GapReason::Missed => v1::GapReason::MissedSlots,
         GapReason::Overflow => v1::GapReason::Overflow,
     };
@@ -278,24 +282,24 @@ fn gap_from_wire(wire: &v1::Gap, received: Time) -> Result<Gap, InvalidMessage> 
         from: received - Duration::from_millis(wire.from_age_ms),
         to: received - Duration::from_millis(wire.until_age_ms),
         count: wire.count,
-        why,
+        reason: why,
     })
 }
 
-fn answer_from_wire(
+fn check_response_from_wire(
     wire: v1::CheckAnswer,
     agent: AgentId,
     received: Time,
 ) -> Result<AgentMessage, InvalidMessage> {
     let absent = || InvalidMessage::absent("CheckAnswer", "answer");
-    let answer = match wire.answer.ok_or_else(absent)? {
+    let response = match wire.answer.ok_or_else(absent)? {
         v1::check_answer::Answer::Result(result) => {
             Ok(Box::new(result_from_wire(result, agent, received)?))
         }
         v1::check_answer::Answer::Refused(reason) => Err(Reason::try_from(reason)?),
     };
-    Ok(AgentMessage::Answer {
+    Ok(AgentMessage::CheckResponse {
         nonce: wire.nonce,
-        answer,
+        response,
     })
 }

@@ -8,7 +8,7 @@ use vigilmon_common::identity::{AssignmentDigest, Place};
 use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::monitor::draft::TIMEOUT_MIN;
 use vigilmon_common::schedule::{Assignment, CheckSpec};
-use vigilmon_common::session::assignment::{Assigned, Position, Reject, RejectWhy};
+use vigilmon_common::session::assignment::{Assigned, MonitorRejectionReason, Position, Reject};
 
 use crate::convert::spec::{kind_from_wire, kind_to_wire};
 use crate::convert::{InvalidMessage, id_bytes, id16, millis, truncate};
@@ -57,7 +57,7 @@ pub fn assigned_to_wire(assigned: &Assigned) -> v1::Assignment {
     match assigned {
         Assigned::Known(assignment) => v1::Assignment {
             monitor: id_bytes(assignment.monitor.as_bytes()),
-            meaning: assignment.meaning.0,
+            meaning: assignment.check_hash.0,
             spec_hash: assignment.spec_hash,
             project_hash: assignment.project,
             interval_ms: millis(assignment.interval),
@@ -89,7 +89,7 @@ pub fn assigned_from_wire(wire: v1::Assignment) -> Result<Assigned, InvalidMessa
             spec_hash,
             reject: Reject {
                 monitor,
-                why,
+                reason: why,
                 text: truncate(text, TEXT_MAX),
             },
         },
@@ -99,8 +99,8 @@ pub fn assigned_from_wire(wire: v1::Assignment) -> Result<Assigned, InvalidMessa
 fn known_from_wire(
     monitor: MonitorId,
     wire: &v1::Assignment,
-) -> Result<Assignment, (RejectWhy, String)> {
-    let invalid = |text: String| (RejectWhy::Invalid, text);
+) -> Result<Assignment, (MonitorRejectionReason, String)> {
+    let invalid = |text: String| (MonitorRejectionReason::Invalid, text);
     let check = check_from_wire(wire)?;
     let interval = Duration::from_millis(wire.interval_ms);
     if check.timeout > interval {
@@ -118,7 +118,7 @@ fn known_from_wire(
     .map_err(|error| invalid(error.to_string()))?;
     Ok(Assignment {
         monitor,
-        meaning: CheckHash(wire.meaning),
+        check_hash: CheckHash(wire.meaning),
         spec_hash: wire.spec_hash,
         project: wire.project_hash,
         interval,
@@ -138,10 +138,15 @@ pub(super) fn check_to_wire(check: &CheckSpec) -> v1::Assignment {
     }
 }
 
-pub(super) fn check_from_wire(wire: &v1::Assignment) -> Result<CheckSpec, (RejectWhy, String)> {
+pub(super) fn check_from_wire(
+    wire: &v1::Assignment,
+) -> Result<CheckSpec, (MonitorRejectionReason, String)> {
     let timeout = Duration::from_millis(wire.timeout_ms);
     if timeout < TIMEOUT_MIN {
-        return Err((RejectWhy::Invalid, "the timeout is too short".to_owned()));
+        return Err((
+            MonitorRejectionReason::Invalid,
+            "the timeout is too short".to_owned(),
+        ));
     }
     let kind = wire.kind.clone().map(|kind| kind_from_wire(&kind.into()));
     let kind = kind.transpose().map_err(|problems| {
@@ -152,7 +157,7 @@ pub(super) fn check_from_wire(wire: &v1::Assignment) -> Result<CheckSpec, (Rejec
             .map(|p| p.field.as_str())
             .collect();
         (
-            RejectWhy::Invalid,
+            MonitorRejectionReason::Invalid,
             format!("this version cannot use {}", fields.join(", ")),
         )
     })?;
@@ -165,17 +170,17 @@ pub(super) fn check_from_wire(wire: &v1::Assignment) -> Result<CheckSpec, (Rejec
         }),
         None => {
             let text = "this version does not support the check type".to_owned();
-            Err((RejectWhy::Unsupported, text))
+            Err((MonitorRejectionReason::Unsupported, text))
         }
     }
 }
 
 pub(super) fn reject_to_wire(reject: &Reject) -> v1::Rejection {
-    let reason = match reject.why {
-        RejectWhy::Unsupported => v1::RejectionReason::Unsupported,
-        RejectWhy::AddressDenied => v1::RejectionReason::AddressDenied,
-        RejectWhy::Limit => v1::RejectionReason::Limit,
-        RejectWhy::Invalid => v1::RejectionReason::Invalid,
+    let reason = match reject.reason {
+        MonitorRejectionReason::Unsupported => v1::RejectionReason::Unsupported,
+        MonitorRejectionReason::AddressDenied => v1::RejectionReason::AddressDenied,
+        MonitorRejectionReason::Limit => v1::RejectionReason::Limit,
+        MonitorRejectionReason::Invalid => v1::RejectionReason::Invalid,
     };
     v1::Rejection {
         monitor: id_bytes(reject.monitor.as_bytes()),
@@ -186,10 +191,10 @@ pub(super) fn reject_to_wire(reject: &Reject) -> v1::Rejection {
 
 pub(super) fn reject_from_wire(wire: v1::Rejection) -> Result<Reject, InvalidMessage> {
     let why = match v1::RejectionReason::try_from(wire.reason) {
-        Ok(v1::RejectionReason::Unsupported) => RejectWhy::Unsupported,
-        Ok(v1::RejectionReason::AddressDenied) => RejectWhy::AddressDenied,
-        Ok(v1::RejectionReason::Limit) => RejectWhy::Limit,
-        Ok(v1::RejectionReason::Invalid) => RejectWhy::Invalid,
+        Ok(v1::RejectionReason::Unsupported) => MonitorRejectionReason::Unsupported,
+        Ok(v1::RejectionReason::AddressDenied) => MonitorRejectionReason::AddressDenied,
+        Ok(v1::RejectionReason::Limit) => MonitorRejectionReason::Limit,
+        Ok(v1::RejectionReason::Invalid) => MonitorRejectionReason::Invalid,
         Ok(v1::RejectionReason::Unspecified) => {
             return Err(InvalidMessage::absent("Rejection", "reason"));
         }
@@ -197,7 +202,7 @@ pub(super) fn reject_from_wire(wire: v1::Rejection) -> Result<Reject, InvalidMes
     };
     Ok(Reject {
         monitor: MonitorId::from_bytes(id16("Rejection", "monitor", &wire.monitor)?),
-        why,
+        reason: why,
         text: truncate(wire.text, TEXT_MAX),
     })
 }

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use vigilmon_common::id::{AgentId, Epoch, MonitorId, SessionId};
 use vigilmon_common::session::assignment::{Assigned, Delta, Position};
 use vigilmon_common::session::messages::{
-    Ack, CheckNow, CloseReason, CoordinatorMessage, Refused, RefusedWhy, Sync, Target, Welcome,
+    Ack, CheckNow, CloseReason, CoordinatorMessage, RejectedResult, ResultRejectionReason, Sync,
+    Target, Welcome,
 };
 use vigilmon_common::time::Time;
 
@@ -41,11 +42,14 @@ pub fn coordinator_message_to_wire(message: &CoordinatorMessage) -> v1::Coordina
         }),
         CoordinatorMessage::CheckNow(check) => Message::CheckNow(check_now_to_wire(check)),
         CoordinatorMessage::Ack(ack) => Message::Ack(ack_to_wire(ack)),
-        CoordinatorMessage::Pulse { clock } => Message::Pulse(v1::CoordinatorPulse {
+        CoordinatorMessage::Keepalive { clock } => Message::Pulse(v1::CoordinatorPulse {
             wall_clock_ms: clock.as_millis(),
         }),
-        CoordinatorMessage::AskSummary { ask, monitors } => Message::AskSummary(v1::AskSummary {
-            ask: *ask,
+        CoordinatorMessage::RequestSummary {
+            request_id,
+            monitors,
+        } => Message::AskSummary(v1::AskSummary {
+            ask: *request_id,
             monitors: ids_to_wire(monitors),
         }),
         CoordinatorMessage::GoAway { window, why } => Message::GoAway(v1::GoAway {
@@ -84,12 +88,12 @@ pub fn coordinator_message_from_wire(
         }),
         Message::CheckNow(check) => CoordinatorMessage::CheckNow(check_now_from_wire(check)?),
         Message::Ack(ack) => CoordinatorMessage::Ack(ack_from_wire(ack)?),
-        Message::Pulse(keepalive) => CoordinatorMessage::Pulse {
+        Message::Pulse(keepalive) => CoordinatorMessage::Keepalive {
             clock: Time::from_millis(keepalive.wall_clock_ms),
         },
-        Message::AskSummary(ask) => CoordinatorMessage::AskSummary {
-            ask: ask.ask,
-            monitors: ids_from_wire("AskSummary", "monitors", &ask.monitors)?,
+        Message::AskSummary(request_id) => CoordinatorMessage::RequestSummary {
+            request_id: request_id.ask,
+            monitors: ids_from_wire("AskSummary", "monitors", &request_id.monitors)?,
         },
         Message::GoAway(go_away) => CoordinatorMessage::GoAway {
             window: Duration::from_millis(go_away.window_ms),
@@ -103,7 +107,7 @@ pub fn coordinator_message_from_wire(
 pub fn ack_to_wire(ack: &Ack) -> v1::Ack {
     let refused = ack.refused.iter().map(|refused| v1::RefusedResult {
         seq: refused.seq,
-        reason: rejection_reason_to_wire(refused.why).into(),
+        reason: rejection_reason_to_wire(refused.reason).into(),
         text: String::new(),
     });
     v1::Ack {
@@ -126,9 +130,9 @@ pub fn ack_from_wire(wire: v1::Ack) -> Result<Ack, InvalidMessage> {
             "rejects more results than it acknowledges",
         ));
     }
-    let refused = wire.refused.iter().map(|refused| Refused {
+    let refused = wire.refused.iter().map(|refused| RejectedResult {
         seq: refused.seq,
-        why: rejection_reason_from_wire(refused.reason),
+        reason: rejection_reason_from_wire(refused.reason),
     });
     Ok(Ack {
         seq: wire.seq,
@@ -147,7 +151,7 @@ fn welcome_to_wire(welcome: &Welcome) -> v1::Welcome {
         agent: id_bytes(welcome.agent.as_bytes()),
         protocol: welcome.protocol,
         credits: welcome.credits,
-        pulse_period_ms: millis(welcome.pulse),
+        pulse_period_ms: millis(welcome.keepalive_interval),
         sync: sync.into(),
         scope: welcome.scope,
         epoch: id_bytes(welcome.epoch.as_bytes()),
@@ -172,7 +176,7 @@ fn welcome_from_wire(wire: &v1::Welcome) -> Result<Welcome, InvalidMessage> {
         agent: AgentId::from_bytes(id16(NAME, "agent", &wire.agent)?),
         protocol: wire.protocol,
         credits: wire.credits,
-        pulse: Duration::from_millis(wire.pulse_period_ms),
+        keepalive_interval: Duration::from_millis(wire.pulse_period_ms),
         epoch: Epoch::from_bytes(id16(NAME, "epoch", &wire.epoch)?),
         sync,
         scope: wire.scope,
@@ -182,7 +186,7 @@ fn welcome_from_wire(wire: &v1::Welcome) -> Result<Welcome, InvalidMessage> {
 }
 
 fn check_now_to_wire(check: &CheckNow) -> v1::CheckNow {
-    let target = match &check.what {
+    let target = match &check.target {
         Target::Monitor { monitor, revision } => {
             v1::check_now::Target::Assigned(v1::AssignedMonitor {
                 monitor: id_bytes(monitor.as_bytes()),
@@ -199,7 +203,7 @@ fn check_now_to_wire(check: &CheckNow) -> v1::CheckNow {
         timeout_ms: check.timeout.map_or(0, millis),
         delay_ms: millis(check.delay),
         target: Some(target),
-        answer_only: check.answer,
+        answer_only: check.returns_results,
     }
 }
 
@@ -226,8 +230,8 @@ fn check_now_from_wire(wire: v1::CheckNow) -> Result<CheckNow, InvalidMessage> {
         spacing: Duration::from_millis(wire.spacing_ms),
         delay: Duration::from_millis(wire.delay_ms),
         timeout: (wire.timeout_ms > 0).then(|| Duration::from_millis(wire.timeout_ms)),
-        what,
-        answer: wire.answer_only,
+        target: what,
+        returns_results: wire.answer_only,
     })
 }
 
@@ -255,22 +259,22 @@ fn ids_from_wire(
     ids.iter().map(id).collect()
 }
 
-const fn rejection_reason_to_wire(why: RefusedWhy) -> v1::RefusalReason {
+const fn rejection_reason_to_wire(why: ResultRejectionReason) -> v1::RefusalReason {
     match why {
-        RefusedWhy::MonitorGone => v1::RefusalReason::MonitorGone,
-        RefusedWhy::TooOld => v1::RefusalReason::TooOld,
-        RefusedWhy::ClockOff => v1::RefusalReason::ClockOff,
-        RefusedWhy::Invalid => v1::RefusalReason::Invalid,
+        ResultRejectionReason::MonitorGone => v1::RefusalReason::MonitorGone,
+        ResultRejectionReason::TooOld => v1::RefusalReason::TooOld,
+        ResultRejectionReason::ClockOff => v1::RefusalReason::ClockOff,
+        ResultRejectionReason::Invalid => v1::RefusalReason::Invalid,
     }
 }
 
-fn rejection_reason_from_wire(why: i32) -> RefusedWhy {
+fn rejection_reason_from_wire(why: i32) -> ResultRejectionReason {
     match v1::RefusalReason::try_from(why) {
-        Ok(v1::RefusalReason::MonitorGone) => RefusedWhy::MonitorGone,
-        Ok(v1::RefusalReason::TooOld) => RefusedWhy::TooOld,
-        Ok(v1::RefusalReason::ClockOff) => RefusedWhy::ClockOff,
+        Ok(v1::RefusalReason::MonitorGone) => ResultRejectionReason::MonitorGone,
+        Ok(v1::RefusalReason::TooOld) => ResultRejectionReason::TooOld,
+        Ok(v1::RefusalReason::ClockOff) => ResultRejectionReason::ClockOff,
         Ok(v1::RefusalReason::Invalid | v1::RefusalReason::Unspecified) | Err(_) => {
-            RefusedWhy::Invalid
+            ResultRejectionReason::Invalid
         }
     }
 }

@@ -95,7 +95,9 @@ mod tests {
     use std::time::Duration;
 
     use vigilmon_common::monitor::oauth::{ClientAuth, OAuthDraft};
-    use vigilmon_common::monitor::{self, GrpcDraft, HttpDraft, KindDraft, Known, MonitorDraft};
+    use vigilmon_common::monitor::{
+        self, GrpcDraft, HttpDraft, KindDraft, MonitorDraft, ValidationContext,
+    };
 
     use super::super::moved_secrets;
     use super::*;
@@ -109,7 +111,7 @@ mod tests {
             regions: Some(vec!["us-east".to_owned()]),
             ..MonitorDraft::default()
         };
-        draft.check(&Known::default()).unwrap()
+        draft.check(&ValidationContext::default()).unwrap()
     }
 
     fn update(stored: &monitor::MonitorSpec, wire: &MonitorSpec, mask: &[&str]) -> MonitorDraft {

@@ -12,12 +12,12 @@ use vigilmon_common::id::{BootId, Epoch, MonitorId};
 use vigilmon_common::identity::{AssignmentDigest, Place};
 use vigilmon_common::monitor::draft::HttpDraft;
 use vigilmon_common::monitor::http::HttpSpec;
-use vigilmon_common::monitor::{CheckHash, OwnCertificatesDraft};
+use vigilmon_common::monitor::{CheckHash, CustomCertificatesDraft};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run, StepResult};
 use vigilmon_common::schedule::{Assignment, CheckSpec};
-use vigilmon_common::session::assignment::{Assigned, Position, Reject, RejectWhy};
+use vigilmon_common::session::assignment::{Assigned, MonitorRejectionReason, Position, Reject};
 use vigilmon_common::session::messages::{
     AgentMessage, Batch, ClockReport, Gap, GapReason, Health, Hello, Keepalive, Protocols, Waiting,
 };
@@ -83,7 +83,7 @@ prop_compose! {
         status_code in option::of(any::<u16>()),
         micros in option::of(any::<u64>()),
     ) -> StepResult {
-        StepResult { name, outcome, status_code, took: micros.map(Duration::from_micros) }
+        StepResult { name, outcome, status_code, duration: micros.map(Duration::from_micros) }
     }
 }
 
@@ -110,7 +110,7 @@ fn observation() -> impl Strategy<Value = Observation> {
 fn run() -> impl Strategy<Value = Run> {
     prop_oneof![
         past().prop_map(Run::Slot),
-        (any::<u64>(), any::<u32>()).prop_map(|(nonce, n)| Run::Asked { nonce, n }),
+        (any::<u64>(), any::<u32>()).prop_map(|(nonce, n)| Run::OnDemand { nonce, n }),
     ]
 }
 
@@ -131,15 +131,24 @@ fn result() -> impl Strategy<Value = CheckResult> {
         ),
     )
         .prop_map(
-            |(monitor, run, check_hash, started, (took, lateness), outcome, phases, observed)| {
+            |(
+                monitor,
+                run,
+                check_hash,
+                started,
+                (duration, lateness),
+                outcome,
+                phases,
+                observed,
+            )| {
                 let (observed, certificate, trace) = observed;
                 CheckResult {
                     monitor,
                     agent: AGENT,
                     run,
-                    meaning: CheckHash(check_hash),
+                    check_hash: CheckHash(check_hash),
                     started,
-                    took,
+                    duration,
                     lateness,
                     outcome,
                     phases,
@@ -213,12 +222,12 @@ fn entry() -> impl Strategy<Value = SummaryEntry> {
         option::of(ms()),
     )
         .prop_map(
-            |(monitor, check_hash, outcome, age, run_length, longer, other_age)| SummaryEntry {
+            |(monitor, check_hash, outcome, age, streak_length, longer, other_age)| SummaryEntry {
                 monitor,
-                meaning: CheckHash(check_hash),
+                check_hash: CheckHash(check_hash),
                 outcome,
                 age,
-                run_length,
+                streak_length,
                 run_age: age + longer,
                 other_age,
             },
@@ -299,7 +308,7 @@ pub(super) fn http() -> impl Strategy<Value = HttpSpec> {
                 // None, the default, or thresholds.
                 cert_warn: redirects.map(|n| vec![Duration::from_secs(3_600) * n]),
                 cert_min_validity: redirects.map(|n| Duration::from_hours(24) * n),
-                own: OwnCertificatesDraft::default(),
+                certificates: CustomCertificatesDraft::default(),
             };
             draft.check(None).expect("the draft is valid")
         },
@@ -313,7 +322,7 @@ fn assigned() -> impl Strategy<Value = Assigned> {
             Assigned::Known(Assignment {
                 project: 0,
                 monitor,
-                meaning: CheckHash(check_hash),
+                check_hash: CheckHash(check_hash),
                 spec_hash,
                 interval: Duration::from_millis(timeout * 3),
                 place: Place::new(regions - 1, regions, replicas - 1, replicas).unwrap(),
@@ -394,25 +403,34 @@ fn gap() -> impl Strategy<Value = Gap> {
         from: to - longer,
         to,
         count,
-        why,
+        reason: why,
     })
 }
 
 fn reject() -> impl Strategy<Value = Reject> {
     let why = proptest::sample::select(vec![
-        RejectWhy::Unsupported,
-        RejectWhy::AddressDenied,
-        RejectWhy::Limit,
-        RejectWhy::Invalid,
+        MonitorRejectionReason::Unsupported,
+        MonitorRejectionReason::AddressDenied,
+        MonitorRejectionReason::Limit,
+        MonitorRejectionReason::Invalid,
     ]);
-    (monitor(), why, "[ -~]{0,30}").prop_map(|(monitor, why, text)| Reject { monitor, why, text })
+    (monitor(), why, "[ -~]{0,30}").prop_map(|(monitor, why, text)| Reject {
+        monitor,
+        reason: why,
+        text,
+    })
 }
 
 pub(super) fn agent_message() -> impl Strategy<Value = AgentMessage> {
     prop_oneof![
         hello().prop_map(AgentMessage::Hello),
-        (vec(entry(), 0..4), any::<bool>(), any::<u64>())
-            .prop_map(|(entries, last, ask)| AgentMessage::Summary { entries, last, ask }),
+        (vec(entry(), 0..4), any::<bool>(), any::<u64>()).prop_map(
+            |(entries, last, request_id)| AgentMessage::Summary {
+                entries,
+                last,
+                request_id
+            }
+        ),
         (1..u64::MAX / 2, vec(result(), 0..4)).prop_map(|(first_seq, results)| {
             AgentMessage::Results(Batch {
                 first_seq,
@@ -423,7 +441,7 @@ pub(super) fn agent_message() -> impl Strategy<Value = AgentMessage> {
             })
         }),
         (option::of(position()), health()).prop_map(|(have, health)| {
-            AgentMessage::Pulse(Keepalive {
+            AgentMessage::Keepalive(Keepalive {
                 clock: SENT,
                 have,
                 health,
@@ -436,10 +454,10 @@ pub(super) fn agent_message() -> impl Strategy<Value = AgentMessage> {
             any::<u64>(),
             prop_oneof![result().prop_map(Ok), reason().prop_map(Err)]
         )
-            .prop_map(|(nonce, answer)| AgentMessage::Answer {
+            .prop_map(|(nonce, response)| AgentMessage::CheckResponse {
                 nonce,
-                answer: answer.map(Box::new),
+                response: response.map(Box::new),
             }),
-        Just(AgentMessage::AskSnapshot),
+        Just(AgentMessage::RequestSnapshot),
     ]
 }

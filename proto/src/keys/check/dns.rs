@@ -30,7 +30,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "a DNS check",
+    noun: "a DNS check",
     keys: &[
         key("name", Text(check!(Dns, "dns", name)), "Domain name to query").required()
             .flag("--dns <NAME>")

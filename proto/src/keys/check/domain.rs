@@ -23,7 +23,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "a domain check",
+    noun: "a domain check",
     keys: &[
         key("name", Text(check!(Domain, "domain", name)), "Registered domain, such as example.com").required()
             .flag_with_help("--domain <NAME>", "Registered domain whose expiry to check, such as example.com")
@@ -54,7 +54,7 @@ pub(super) fn to_wire(spec: &DomainSpec) -> v1::CheckKind {
     let rdap_url = spec.rdap_url.as_ref().map(ToString::to_string);
     let domain = v1::DomainCheck {
         name: spec.name.clone(),
-        expiry_warn: spans_to_wire(spec.expiry_warn.given()),
+        expiry_warn: spans_to_wire(spec.expiry_warn.configured()),
         min_validity: spec.min_validity.map(|it| duration(it.duration())),
         rdap_url: rdap_url.unwrap_or_default(),
     };

@@ -23,7 +23,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "a gRPC check",
+    noun: "a gRPC check",
     keys: keys_with_tls![
         address(check!(Grpc, "grpc", address)).example("shop.internal:50051")
             .flag_with_help("--grpc <HOST:PORT>", "Server to check with the gRPC health checking protocol"),

@@ -1,6 +1,6 @@
 //! The keys and the message of HTTP checks.
 
-use vigilmon_common::monitor::{HttpDraft, HttpSpec, OwnCertificatesDraft};
+use vigilmon_common::monitor::{CustomCertificatesDraft, HttpDraft, HttpSpec};
 use vigilmon_common::problem::Problems;
 
 use super::{ASSERTIONS, Family, REQUEST, SpecKey, SpecTable, check_type, oauth, shared};
@@ -12,7 +12,7 @@ use crate::convert::spec::{
     thresholds_to_wire,
 };
 use crate::keys::Summary::{Expression, Omitted};
-use crate::keys::ValueType::{AnswerHeaders, Body, Count, Joined, Text, Texts};
+use crate::keys::ValueType::{Body, Count, Joined, ResponseHeaders, Text, Texts};
 use crate::keys::{Field, Key, key};
 use crate::v1;
 
@@ -54,7 +54,7 @@ macro_rules! with_body_and_assertions {
             .summary(Expression("json"))
             .label("JSON assertions").example("$.status == \"ok\"").section(ASSERTIONS)
             .hint("One assertion per line. Whitespace in the body is ignored."),
-        key("expect_header", AnswerHeaders($field!(expect_headers)), "Headers that the response must have")
+        key("expect_header", ResponseHeaders($field!(expect_headers)), "Headers that the response must have")
             .flag_with_help("--expect-header <K: V>", "Header that the response must have, as 'Name: value'")
             .summary(Omitted).json_name("expect_headers")
             .label("Expected headers").example("Content-Type: application/json").section(ASSERTIONS)
@@ -75,7 +75,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "an HTTP check",
+    noun: "an HTTP check",
     keys: with_body_and_assertions![http;
         shared::web_url(http!(url)).help("HTTP or HTTPS URL to check").example("https://example.com/health")
             .flag("--http <URL>"),
@@ -161,11 +161,11 @@ pub(super) fn to_wire(spec: &HttpSpec) -> v1::HttpSpec {
             .as_ref()
             .map(|proxy| proxy.url().expose().to_owned()),
         connect_to: spec.connect_to.map(|to| to.to_string()).unwrap_or_default(),
-        cert_warn: spans_to_wire(spec.cert_warn.given()),
+        cert_warn: spans_to_wire(spec.cert_warn.configured()),
         cert_min_validity: extras.cert_min_validity.map(|it| duration(it.duration())),
-        tls_ca: spec.own.authorities.clone().unwrap_or_default(),
-        client_cert: client_cert(&spec.own),
-        client_key: client_key(&spec.own),
+        tls_ca: spec.certificates.authorities.clone().unwrap_or_default(),
+        client_cert: client_cert(&spec.certificates),
+        client_key: client_key(&spec.certificates),
         ..oauth.unwrap_or_default()
     }
 }
@@ -200,7 +200,7 @@ pub(super) fn from_wire(wire: &v1::HttpSpec, problems: &mut Problems) -> HttpDra
             wire.cert_min_validity.as_ref(),
             problems,
         ),
-        own: OwnCertificatesDraft {
+        certificates: CustomCertificatesDraft {
             authorities: text(&wire.tls_ca),
             certificate: text(&wire.client_cert),
             key: text(&wire.client_key).map(Into::into),

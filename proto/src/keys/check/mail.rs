@@ -5,7 +5,7 @@ use vigilmon_common::monitor::{MailDraft, MailProtocol, MailSpec, MailTls, Optio
 use super::shared::{address, over_tls};
 use super::{Family, SpecField, SpecKey, SpecTable, WireKind, check_type, with_options};
 use crate::convert::spec::text;
-use crate::keys::ValueType::Truth;
+use crate::keys::ValueType::Boolean;
 use crate::keys::key;
 use crate::v1;
 
@@ -13,7 +13,7 @@ use crate::v1;
 macro_rules! mail_type {
     ($case:ident, $name:literal, $title:literal, $what:literal, $example:literal) => {{
         static KEYS: SpecTable = SpecTable {
-            what: $what,
+            noun: $what,
             keys: keys_with_tls![
                 address(check!($case, $name, address))
                     .example($example)
@@ -57,7 +57,7 @@ pub(in crate::keys) const POP3: SpecKey =
 const fn starttls(field: SpecField<bool>) -> SpecKey {
     key(
         "starttls",
-        Truth(field),
+        Boolean(field),
         "Upgrade the connection with STARTTLS; fail if it is not offered",
     )
     .flag("--starttls <BOOL>")

@@ -4,7 +4,7 @@ use vigilmon_common::monitor::{Escaped, MqttDraft, MqttSpec, OptionsDraft};
 
 use super::{Family, SpecKey, SpecTable, WireKind, check_type, shared, with_options};
 use crate::convert::spec::text;
-use crate::keys::ValueType::{Text, Truth};
+use crate::keys::ValueType::{Boolean, Text};
 use crate::keys::key;
 use crate::v1;
 
@@ -19,7 +19,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "an MQTT check",
+    noun: "an MQTT check",
     keys: keys_with_tls![
         shared::server_url(check!(Mqtt, "mqtt", url)).example("mqtt://monitor@broker.internal:1883")
             .flag_with_help("--mqtt <URL>", "MQTT broker to check, as an mqtt:// or mqtts:// URL; accepts @FILE or env:NAME"),
@@ -29,7 +29,7 @@ static KEYS: SpecTable = SpecTable {
             .label("Topic").example("sensors/+/status").hint("Without a topic, a successful login is sufficient."),
         shared::expect(check!(Mqtt, "mqtt", expect)).help("Text that every retained message, or else the first message, must contain")
             .label("Message contains").assertion("message contains").example("online").hint(""),
-        key("ignore_retained", Truth(check!(Mqtt, "mqtt", ignore_retained)), "Skip retained messages, and wait for a new one")
+        key("ignore_retained", Boolean(check!(Mqtt, "mqtt", ignore_retained)), "Skip retained messages, and wait for a new one")
             .flag("--ignore-retained <BOOL>")
             .label("Ignore retained messages").hint("A retained message outlives its publisher."),
     ],

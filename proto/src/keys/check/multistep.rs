@@ -12,7 +12,7 @@ use crate::convert::duration;
 use crate::convert::spec::text;
 use crate::keys::Summary::{Expression, Omitted};
 use crate::keys::ValueType::{
-    AnswerHeaders, Body, HttpSteps, Joined, Pairs, Secrets, Text, Texts, Truth,
+    Body, Boolean, HttpSteps, Joined, Pairs, ResponseHeaders, Secrets, Text, Texts,
 };
 use crate::keys::text::{basic, header};
 use crate::keys::{Table, key};
@@ -35,7 +35,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "a multi-step check",
+    noun: "a multi-step check",
     keys: keys_with_tls![
         shared::web_url(check!(Multistep, "multistep", url)).help("Base URL for the steps of a multi-step HTTP check")
             .label("Base URL").example("https://shop.example.com")
@@ -56,7 +56,7 @@ static KEYS: SpecTable = SpecTable {
 /// The keys of one step of a multi-step check.
 #[rustfmt::skip] // one key per row
 pub static HTTP_STEP: Table<v1::HttpStep> = Table {
-    what: "a step",
+    noun: "a step",
     keys: with_body_and_assertions![step;
         key("name", Text(step!(name)), "Name of the step in results and notifications"),
         key("method", Text(step!(method)), "Request method")
@@ -72,7 +72,7 @@ pub static HTTP_STEP: Table<v1::HttpStep> = Table {
         http::follow_redirects(step!(follow_redirects)),
         key("capture", Pairs(step!(captures)),
             "Variables for later steps, each `json PATH`, `header NAME`, `cookie NAME` or `regex PATTERN`"),
-        key("always", Truth(step!(always)), "Also run this step after a failure, if its variables exist"),
+        key("always", Boolean(step!(always)), "Also run this step after a failure, if its variables exist"),
     ],
     one_of: None,
 };
@@ -158,7 +158,7 @@ pub(super) fn from_wire(
     let step = |(index, step): (usize, &v1::HttpStep)| {
         let mut found = Problems::none();
         let step = step_from_wire(step.clone(), &mut found);
-        problems.extend_below(&format!("steps[{index}]"), found);
+        problems.extend_with_prefix(&format!("steps[{index}]"), found);
         step
     };
     MultistepDraft {

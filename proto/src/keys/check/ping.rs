@@ -20,7 +20,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "a ping check",
+    noun: "a ping check",
     keys: keys_without_tls![
         key("host", Text(check!(Ping, "ping", host)), "Hostname or IP address to ping").required()
             .flag("--ping <HOST>")

@@ -18,7 +18,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "a Redis check",
+    noun: "a Redis check",
     keys: keys_with_tls![
         server_url(check!(Redis, "redis", url)).example("redis://cache.internal:6379/0")
             .flag_with_help("--redis <URL>", "Redis or Valkey server to log in to; accepts @FILE or env:NAME"),

@@ -4,7 +4,7 @@ use vigilmon_common::monitor::{OptionsDraft, ScriptDraft, ScriptSpec};
 
 use super::{Family, OTHER_FAMILY, SpecKey, SpecTable, WireKind, check_type, shared, with_options};
 use crate::convert::spec::text;
-use crate::keys::ValueType::{Labels, Text, Truth};
+use crate::keys::ValueType::{Boolean, Labels, Text};
 use crate::keys::key;
 use crate::v1;
 
@@ -23,7 +23,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "a script check",
+    noun: "a script check",
     keys: &[
         key("name", Text(check!(Script, "script", name)), "Name of an executable in the agent's script directory").required()
             .flag("--script <NAME>")
@@ -35,7 +35,7 @@ static KEYS: SpecTable = SpecTable {
             .hint("One key=value per line. The script receives path as PARAM_PATH. Values are not secret."),
         shared::password(check!(Script, "script", password)).help("Secret that the script receives as `CHECK_PASSWORD`")
             .hint("The script receives it as CHECK_PASSWORD."),
-        key("nagios", Truth(check!(Script, "script", nagios)), "Use the exit codes of Nagios plugins: 1 is degraded, and 3 is inconclusive")
+        key("nagios", Boolean(check!(Script, "script", nagios)), "Use the exit codes of Nagios plugins: 1 is degraded, and 3 is inconclusive")
             .flag("--nagios <BOOL>")
             .label("Nagios plugin").hint("Exit code 1 means degraded, and 3 means inconclusive."),
         shared::max_latency(check!(max_latency)).section(LATENCY),

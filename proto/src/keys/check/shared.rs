@@ -5,7 +5,8 @@
 use super::{AUTHENTICATION, CONNECTION, REQUEST, SpecField, SpecKey};
 use crate::keys::Summary::{Expression, Omitted};
 use crate::keys::ValueType::{
-    Basic, Certificates, Duration, Durations, PrivateKey, RequestHeaders, Secret, Text, Truth, Word,
+    Basic, Boolean, Certificates, Duration, Durations, PrivateKey, RequestHeaders, Secret, Text,
+    Word,
 };
 use crate::keys::{Field, Key, Syntax, Words, key};
 use crate::v1;
@@ -110,7 +111,7 @@ pub(super) const fn expect(field: SpecField<String>) -> SpecKey {
 }
 
 pub(super) const fn over_tls(field: SpecField<bool>) -> SpecKey {
-    key("over_tls", Truth(field), "Connect with TLS")
+    key("over_tls", Boolean(field), "Connect with TLS")
         .flag("--over-tls <BOOL>")
         .label("Use TLS")
         .hint("")
@@ -225,7 +226,7 @@ pub(super) const fn connect_to(field: SpecField<String>) -> SpecKey {
 
 pub(super) const fn insecure(field: SpecField<bool>) -> SpecKey {
     let help = "Skip certificate verification";
-    tls_option(key("insecure", Truth(field), help))
+    tls_option(key("insecure", Boolean(field), help))
         .flag("--insecure <BOOL>")
         .label(help)
         .hint("")

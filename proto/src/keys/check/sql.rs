@@ -29,7 +29,7 @@ pub(in crate::keys) const MYSQL: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static POSTGRES_KEYS: SpecTable = SpecTable {
-    what: "a PostgreSQL check",
+    noun: "a PostgreSQL check",
     keys: keys_with_tls![
         server_url(check!(Postgres, "postgres", url)).example("postgres://monitor@db.internal/shop?sslmode=require")
             .flag_with_help("--postgres <URL>", "PostgreSQL server to log in to; accepts @FILE or env:NAME"),
@@ -42,7 +42,7 @@ static POSTGRES_KEYS: SpecTable = SpecTable {
 
 #[rustfmt::skip] // one key per row
 static MYSQL_KEYS: SpecTable = SpecTable {
-    what: "a MySQL check",
+    noun: "a MySQL check",
     keys: keys_with_tls![
         server_url(check!(Mysql, "mysql", url)).example("mysql://monitor@db.internal/shop?sslmode=require")
             .flag_with_help("--mysql <URL>", "MySQL or MariaDB server to log in to; accepts @FILE or env:NAME"),

@@ -18,7 +18,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "an SSH check",
+    noun: "an SSH check",
     keys: keys_without_tls![
         address(check!(Ssh, "ssh", address)).example("bastion.example.com:22")
             .flag_with_help("--ssh <HOST:PORT>", "SSH server to check"),

@@ -1,6 +1,6 @@
 //! Describes a check's assertions and settings for `monitor show` and the monitor page, without secrets.
 
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::text::truncate_after;
 
 use super::{CheckType, SpecKey};
@@ -69,7 +69,7 @@ pub fn settings(spec: &v1::MonitorSpec) -> Vec<(&'static SpecKey, String)> {
         }
         let value = match key.value {
             _ if is_confidential(key) => "set".to_owned(),
-            ValueType::Truth(_) => "yes".to_owned(),
+            ValueType::Boolean(_) => "yes".to_owned(),
             _ => truncate_after(&printable(&texts.join(", ")), VALUE_MAX).into_owned(),
         };
         Some((key, value))
@@ -115,7 +115,9 @@ fn basic_assertions(spec: &v1::MonitorSpec) -> Vec<String> {
         Some(WireKind::Redis(_)) => "PING succeeds".to_owned(),
         Some(WireKind::Script(_)) => "exit code 0".to_owned(),
         Some(WireKind::Ping(ping)) => {
-            let packets = ping.packets.map(|n| format!(" ({})", counted(n, "packet")));
+            let packets = ping
+                .packets
+                .map(|n| format!(" ({})", pluralize(n, "packet")));
             let packets = packets.unwrap_or_default();
             format!("packet loss at most {}{packets}", ping.max_loss)
         }

@@ -18,7 +18,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "a TCP check",
+    noun: "a TCP check",
     keys: keys_with_tls![
         address(check!(Tcp, "tcp", address)).example("db.internal:5432")
             .flag_with_help("--tcp <HOST:PORT>", "TCP port to check"),

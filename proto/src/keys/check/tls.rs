@@ -18,7 +18,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "a TLS check",
+    noun: "a TLS check",
     keys: keys_with_tls![
         address(check!(Tls, "tls", address)).example("mail.example.com:465")
             .flag_with_help("--tls <HOST:PORT>", "TLS server to check"),

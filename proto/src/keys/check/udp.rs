@@ -18,7 +18,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "a UDP check",
+    noun: "a UDP check",
     keys: keys_without_tls![
         address(check!(Udp, "udp", address)).example("game.example.com:27960")
             .flag_with_help("--udp <HOST:PORT>", "UDP port to check; requires --send"),

@@ -18,7 +18,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 
 #[rustfmt::skip] // one key per row
 static KEYS: SpecTable = SpecTable {
-    what: "a WebSocket check",
+    noun: "a WebSocket check",
     keys: keys_with_tls![
         shared::web_url(check!(Ws, "ws", url)).help("WebSocket URL to check, with ws:// or wss://")
             .example("wss://example.com/live")

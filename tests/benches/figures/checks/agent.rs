@@ -12,7 +12,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{ports, wait};
 
 use super::{CheckCost, Workload};
-use crate::api::{self, authorised};
+use crate::api::{self, authorized};
 use crate::baseline;
 use crate::usage::{CpuClock, resident};
 
@@ -145,13 +145,13 @@ pub(super) fn check(
         };
         let (mut results, request) = (
             ResultServiceClient::new(channel.clone()),
-            authorised(request, &token),
+            authorized(request, &token),
         );
         async move { results.list_results(request).await }
     });
     let pages = wait_for(api::run_concurrently(calls));
     let results = pages.into_iter().flat_map(|page| page.into_inner().results);
-    let (took, late): (Vec<_>, Vec<_>) = results
+    let (duration, late): (Vec<_>, Vec<_>) = results
         .map(|result| (to_duration(result.took), to_duration(result.lateness)))
         .unzip();
     AgentMeasurements {
@@ -159,7 +159,7 @@ pub(super) fn check(
             checks,
             span,
             cpu,
-            took,
+            duration,
         },
         late,
         memory,

@@ -44,28 +44,28 @@ pub(super) fn check(workload: &Workload<'_>, span: Duration) -> CheckCost {
     // The first probe loads the CAs.
     wait_for(async { probe(0).await });
     let (start, before) = (Instant::now(), cpu(exporter.id()));
-    let took = wait_for(async {
-        let mut took = Vec::with_capacity(checks as usize);
+    let duration = wait_for(async {
+        let mut duration = Vec::with_capacity(checks as usize);
         let mut in_flight = JoinSet::new();
         for n in 0..checks {
             let due = start + Duration::from_secs(1) * n / workload.rate;
             tokio::time::sleep_until(due.into()).await;
             if in_flight.len() >= CONCURRENT_PROBES {
-                took.extend(in_flight.join_next().await);
+                duration.extend(in_flight.join_next().await);
             }
             in_flight.spawn(probe(n));
         }
         while let Some(result) = in_flight.join_next().await {
-            took.push(result);
+            duration.push(result);
         }
-        let took: Result<Vec<Duration>, _> = took.into_iter().collect();
-        took.expect("each probe succeeds")
+        let duration: Result<Vec<Duration>, _> = duration.into_iter().collect();
+        duration.expect("each probe succeeds")
     });
     let cpu = cpu(exporter.id()) - before;
     CheckCost {
         checks: checks.into(),
         span: start.elapsed().as_secs_f64(),
         cpu,
-        took,
+        duration,
     }
 }

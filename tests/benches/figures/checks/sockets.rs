@@ -25,12 +25,12 @@ pub(super) fn check(workload: &Workload<'_>, span: Duration) -> CheckCost {
         workload.checks_in(https_site::DELAY + https_site::DELAY / 5)
     });
     let checks = workload.checks_in(span);
-    let mut took = Vec::with_capacity(checks as usize);
+    let mut duration = Vec::with_capacity(checks as usize);
     let mut pending = VecDeque::new();
     let mut buffer = vec![0; READ_BYTES];
     let mut finish = |(started, response): (Instant, Box<dyn Read>)| {
         read_response(response, &mut buffer).expect("the site responds");
-        took.push(started.elapsed());
+        duration.push(started.elapsed());
     };
     let (start, before) = (Instant::now(), usage::cpu_of_thread());
     for n in 0..checks {
@@ -49,7 +49,7 @@ pub(super) fn check(workload: &Workload<'_>, span: Duration) -> CheckCost {
         checks: checks.into(),
         span: start.elapsed().as_secs_f64(),
         cpu,
-        took,
+        duration,
     }
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use vigilmon_common::id::{AgentId, Epoch, IncidentId};
 use vigilmon_common::incident::{
-    AgentEvidence, Author, Evidence, Incident, MonitorFacts, RegionEvidence, Resolution, Scope,
+    AgentEvidence, Author, Evidence, Incident, MonitorDetails, RegionEvidence, Resolution, Scope,
     Subject, TransitionKind, VoteState,
 };
 use vigilmon_common::maintenance::{LogChange, Record};
@@ -21,7 +21,7 @@ use vigilmon_common::outcome::{OutcomeKind, Reason, ReasonCode};
 use vigilmon_common::silence::{Schedule, Silence};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::RETENTION;
-use vigilmon_common::uptime::{Mark, Marked};
+use vigilmon_common::uptime::{MarkState, UptimeMark};
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_store::secret::SecretKey;
 use vigilmon_store::{Change, DataDir, HistoryRecord, State};
@@ -63,20 +63,20 @@ async fn main() -> anyhow::Result<()> {
     let (mut marks, mut incidents) = (Vec::new(), Vec::new());
     for ago in (1..=hours).rev() {
         let from = last - HOUR * ago;
-        let mut mark = |what, from: Time, span: Duration| {
+        let mut mark = |state, from: Time, span: Duration| {
             let to = Some(from + span);
             // A coordinator would have deleted older marks.
             if from > last - RETENTION {
-                marks.push(Mark { what, from, to });
+                marks.push(UptimeMark { state, from, to });
             }
         };
         let restarts = ago % HOURS_A_DAY == 0;
         let ran = if restarts { HOUR - INTERRUPTION } else { HOUR };
-        mark(Marked::Running, from, ran);
+        mark(MarkState::Running, from, ran);
         let mut failing = Vec::new();
         for (index, monitor) in (0_u32..).zip(&monitors) {
             if (index + ago) % HOURS_A_WEEK == 0 {
-                mark(Marked::Unjudged(monitor.id), from - HOUR, HOUR);
+                mark(MarkState::Unevaluated(monitor.id), from - HOUR, HOUR);
                 failing.push(monitor);
             }
         }
@@ -91,7 +91,7 @@ async fn main() -> anyhow::Result<()> {
                 IncidentId::from_bytes(id),
                 from + Duration::from_secs(index),
             );
-            mark(Marked::Down(monitor.id, id), from, INTERRUPTION);
+            mark(MarkState::Down(monitor.id, id), from, INTERRUPTION);
             if per_day.is_some() {
                 let incident = resolved_incident(id, monitor, from);
                 incidents.push(HistoryRecord::Incident(Box::new(incident)));
@@ -141,7 +141,7 @@ fn backdate(state: &State, time: Time) -> Vec<Change> {
 /// An outage in all regions of the monitor. Its evidence gives the record a realistic size.
 fn resolved_incident(id: IncidentId, monitor: &Monitor, from: Time) -> Incident {
     let (spec, to) = (&monitor.spec, from + INTERRUPTION);
-    let subject = Subject::Monitor(MonitorFacts {
+    let subject = Subject::Monitor(MonitorDetails {
         id: monitor.id,
         name: spec.name.to_string(),
         kind: "http".to_owned(),
@@ -152,28 +152,28 @@ fn resolved_incident(id: IncidentId, monitor: &Monitor, from: Time) -> Incident 
         project: monitor.project,
     });
     let reason = Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable");
-    let evidence = |standing: VoteState, outcome: OutcomeKind, since: Time| {
+    let evidence = |vote_state: VoteState, outcome: OutcomeKind, since: Time| {
         let is_down = outcome == OutcomeKind::Down;
         let vote = |region: &Region| RegionEvidence {
             region: region.clone(),
-            standing,
+            vote_state,
             confirmed: is_down,
-            because: String::new(),
+            no_vote_reason: String::new(),
             agents: vec![AgentEvidence {
                 agent: AgentId::from_bytes([1; 16]),
                 outcome: Some(outcome),
                 reason: is_down.then(|| reason.clone()),
                 age: Duration::from_secs(1),
-                run_started: Some(since),
-                run_length: 2,
+                streak_started_at: Some(since),
+                streak_length: 2,
                 trace: None,
             }],
         };
         Some(Evidence {
-            rule: format!("all regions are {standing}"),
+            rule: format!("all regions are {vote_state}"),
             policy: "majority".to_owned(),
             required: 2,
-            otherwise: "two different votes would have changed the decision".to_owned(),
+            counterfactual: "two different votes would have changed the decision".to_owned(),
             regions: spec.regions.iter().map(vote).collect(),
             heartbeat: None,
         })
@@ -182,7 +182,7 @@ fn resolved_incident(id: IncidentId, monitor: &Monitor, from: Time) -> Incident 
     let passing = evidence(VoteState::Passing, OutcomeKind::Up, to);
     let (scope, severity) = (Scope::Global, spec.severity);
     let mut incident = Incident::new(id, scope, severity, subject, reason, from, from);
-    incident.named.clone_from(&spec.regions);
+    incident.affected_regions.clone_from(&spec.regions);
     incident.add(TransitionKind::Opened, Author::default(), failing, from);
     incident.end(Resolution::Recovered, to, to);
     incident.add(TransitionKind::Resolved, Author::default(), passing, to);

@@ -90,7 +90,7 @@ impl ControlPlane {
     /// Makes a shell run `script` with this cluster as the target of `helm` and `kubectl`.
     pub(super) fn script(&self, bash: Plan, script: &str) -> Plan {
         bash.args(["-euo", "pipefail", "-c", script])
-            .folder(self.directory())
+            .directory(self.directory())
             .env("HOME", self.directory())
             .env("KUBECONFIG", self.directory().join("kubeconfig"))
     }
@@ -145,7 +145,7 @@ impl ControlPlane {
     fn spawn(&mut self, command: &str) {
         let mut words = command.split_whitespace();
         let program = words.next().unwrap();
-        let plan = Plan::new(program).args(words).folder(self.directory());
+        let plan = Plan::new(program).args(words).directory(self.directory());
         // Trades memory for a faster start.
         let plan = plan.env("GOGC", "200");
         let log = self.directory().join(format!("{program}.log"));

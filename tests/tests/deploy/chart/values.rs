@@ -277,7 +277,7 @@ fn helm(arguments: &[&str], values: &Value) -> Done {
     let home = TempDir::new().unwrap();
     let mut plan = Plan::new("helm")
         .args(arguments)
-        .folder(deploy_directory().join("helm/vigilmon"))
+        .directory(deploy_directory().join("helm/vigilmon"))
         .env("HOME", home.path())
         .env("KUBECONFIG", home.path().join("none"));
     if !values.is_null() {

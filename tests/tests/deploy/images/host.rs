@@ -53,7 +53,7 @@ impl Host {
             .args(["-euc", script])
             .env("PATH", format!("{}/bin:{path}", directory.display()))
             .env("DOCKER_HOST", self.socket())
-            .folder(directory)
+            .directory(directory)
     }
 
     /// Runs a shell script that must succeed, and returns its trimmed output.

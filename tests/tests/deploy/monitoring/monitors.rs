@@ -176,7 +176,7 @@ fn assert_promtool_accepts_the_page(coordinator: &Up, token: &str) -> String {
     );
     let page = background::ask(http::Method::GET, &url, &[("authorization", &bearer)]).unwrap();
     assert_eq!(page.body.matches("# TYPE ").count(), 11, "{page:?}");
-    let file = coordinator.folder().join("metrics.txt");
+    let file = coordinator.directory().join("metrics.txt");
     fs::write(&file, &page.body).unwrap();
     let mut promtool = Plan::new("promtool").args(["check", "metrics"]).command();
     let output = promtool.stdin(File::open(file).unwrap()).output().unwrap();

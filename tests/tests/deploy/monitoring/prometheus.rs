@@ -55,7 +55,7 @@ impl Prometheus {
         let process = Plan::new("prometheus")
             .args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"])
             .args([format!("--web.listen-address=127.0.0.1:{port}")])
-            .folder(directory.path())
+            .directory(directory.path())
             .start(&path("log"));
         let mut server = Self {
             process,

@@ -21,7 +21,7 @@ fn release(directory: &Path, arguments: &[&str]) -> Plan {
     Plan::new(release_script())
         .args(arguments)
         .env("CARGO_TARGET_DIR", directory.join("target"))
-        .folder(directory)
+        .directory(directory)
 }
 
 /// Runs a program that must exit with `code`, and returns its standard output and error.
@@ -38,7 +38,7 @@ fn exits_with(code: i32, plan: Plan) -> String {
 }
 
 fn shell(directory: &Path, script: &str) -> Plan {
-    Plan::new("sh").args(["-ec", script]).folder(directory)
+    Plan::new("sh").args(["-ec", script]).directory(directory)
 }
 
 #[test]

@@ -35,7 +35,7 @@ fn tenant(up: &Up, name: &str, flags: &str) -> (Cli, String) {
 }
 
 fn apply_regions(up: &Up, cli: &Cli, regions: &str) -> Done {
-    let file = up.folder().join("regions.yaml");
+    let file = up.directory().join("regions.yaml");
     std::fs::write(&file, format!("regions: {regions}\n")).unwrap();
     cli.run(&["apply", "-f", file.to_str().unwrap()])
 }

@@ -379,8 +379,8 @@ fn start_agent(up: &Up, tenant: &Tenant, region: &str) -> Process {
         ])
         .args([up.authority()])
         .env("VIGILMON_AGENT_TOKEN", text(&token["token"]))
-        .folder(up.folder())
-        .start(&up.folder().join(format!("agent-{region}.log")))
+        .directory(up.directory())
+        .start(&up.directory().join(format!("agent-{region}.log")))
 }
 
 #[test]
@@ -577,7 +577,7 @@ fn projects_survive_a_crash_a_restore_and_a_copy_to_postgres_and_back() {
     up.start_again(&embedded);
     assert_history(assert_intact(&up));
 
-    let (backup, restored) = (up.folder().join("backup"), tempfile::tempdir().unwrap());
+    let (backup, restored) = (up.directory().join("backup"), tempfile::tempdir().unwrap());
     up.cli().ok(&["backup", backup.to_str().unwrap()]);
     up.stop();
     let (code, output) = restore(&backup, &restored.path().join("data"), Some(&up.data()));

@@ -68,7 +68,7 @@ impl Acme {
         };
         let text: String = monitors.iter().map(line).collect();
         fs::write(
-            self.up.folder().join("all.yaml"),
+            self.up.directory().join("all.yaml"),
             format!("monitors:\n{text}"),
         )
         .unwrap();
@@ -226,7 +226,7 @@ fn every_other_resource_has_its_limit() {
         list("routes", ", to: [n0]"),
         list("maintenance", ", at: '03:00', every: daily, for: 1m"),
     ];
-    fs::write(acme.up.folder().join("all.yaml"), file.concat()).unwrap();
+    fs::write(acme.up.directory().join("all.yaml"), file.concat()).unwrap();
     acme.ok("apply -f all.yaml");
     acme.ok("heartbeat add job --every 1h");
     acme.ok("status-page add first --title First --monitors job");
@@ -304,8 +304,8 @@ fn revoked_agents_do_not_count_and_do_not_accumulate() {
             .args(["--ca-file"])
             .args([acme.up.authority()])
             .args(["--data", name])
-            .folder(acme.up.folder())
-            .start(&acme.up.folder().join(format!("{name}.log")));
+            .directory(acme.up.directory())
+            .start(&acme.up.directory().join(format!("{name}.log")));
         wait::until_true(expected, WAIT_TIMEOUT, || {
             agent.must_run();
             agent.log().contains(expected)

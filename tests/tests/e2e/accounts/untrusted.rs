@@ -53,7 +53,7 @@ impl Tenant {
     }
 
     fn write(&self, name: &str, text: &str) -> String {
-        let path = self.up.folder().join(name);
+        let path = self.up.directory().join(name);
         std::fs::write(&path, text).unwrap();
         path.display().to_string()
     }

@@ -16,7 +16,7 @@ fn remote_agent(fixture: &Fixture) -> Process {
     let token = ok(&fixture.cli, "agent token add --region vps --join");
     Plan::new(programs::vigilmon("vigilmon-agent"))
         .env("VIGILMON_AGENT_TOKEN", token.trim())
-        .start(&fixture.up.folder().join("vps.log"))
+        .start(&fixture.up.directory().join("vps.log"))
 }
 
 #[test]

@@ -22,7 +22,7 @@ fn apply(fixture: &Fixture, checks: &[String], copies: usize) {
         .map(|(n, check)| format!("- {{name: m{n}, every: 10s, timeout: 8s, {check}}}\n"))
         .collect();
     std::fs::write(
-        fixture.up.folder().join("all.yaml"),
+        fixture.up.directory().join("all.yaml"),
         format!("monitors:\n{monitors}"),
     )
     .unwrap();

@@ -36,7 +36,7 @@ pub(crate) fn start_named(up: &Up, token: &str, name: &str) -> Process {
         .args(["--coordinator", &format!("https://{}", up.grpc())])
         .args(["--region", "eu", "--name", name])
         .args([Path::new("--ca-file"), &up.authority()])
-        .start(&up.folder().join(format!("{name}.log")))
+        .start(&up.directory().join(format!("{name}.log")))
 }
 
 /// Waits until `count` agents of the region `eu` are connected, and returns them.
@@ -67,7 +67,7 @@ fn an_agent_joins_vigilmon_up_with_nothing_but_the_token() {
         assert!(added.err.contains(expected), "{}", added.err);
     }
 
-    let process = agent(&added.out).start(&up.folder().join("agent.log"));
+    let process = agent(&added.out).start(&up.directory().join("agent.log"));
     assert_eq!(connected(&cli, 1)[0]["name"], "eu-1");
 
     let as_api_token = cli.run(&["agent", "list", "--token", token]);
@@ -106,7 +106,7 @@ fn the_documented_commands_add_an_agent_behind_an_address_that_no_certificate_li
     let _agent = reader
         .plan("sh")
         .args(["-c", &format!("exec env {start}")])
-        .start(&up.folder().join("agent.log"));
+        .start(&up.directory().join("agent.log"));
     connected(&up.cli(), 1);
 }
 
@@ -161,7 +161,7 @@ fn a_token_from_a_standby_lists_every_coordinator_and_survives_a_failover() {
     assert_eq!(added["addresses"], addresses.collect::<Value>());
 
     cluster.nodes[0].stop();
-    let log = cluster.nodes[1].folder().join("agent.log");
+    let log = cluster.nodes[1].directory().join("agent.log");
     let _agent = agent(added["token"].as_str().unwrap()).start(&log);
     connected(&cli, 1);
 }

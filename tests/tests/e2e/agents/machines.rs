@@ -24,33 +24,33 @@ fn shipped(name: &str) -> String {
 /// A coordinator installed as described in `docs/operations/deployment.md`, except for the data
 /// directory.
 struct Coordinator {
-    folder: TempDir,
+    directory: TempDir,
     within: Vec<OsString>,
 }
 
 impl Coordinator {
     fn install(network: &Network) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-machines-").unwrap();
+        let directory = TempDir::with_prefix("vigilmon-machines-").unwrap();
         let settings = shipped("coordinator.toml");
-        fs::write(folder.path().join("coordinator.toml"), settings).unwrap();
+        fs::write(directory.path().join("coordinator.toml"), settings).unwrap();
         let within = network.enter(COORDINATOR);
-        Self { folder, within }
+        Self { directory, within }
     }
 
     fn data(&self) -> PathBuf {
-        self.folder.path().join("data")
+        self.directory.path().join("data")
     }
 
     fn start(&self, run: &str) -> Process {
         let mut process = Plan::new(programs::vigilmon("vigilmon-coordinator"))
             .args([
                 Path::new("--config"),
-                &self.folder.path().join("coordinator.toml"),
+                &self.directory.path().join("coordinator.toml"),
             ])
             .env("VIGILMON_DATA", self.data())
-            .folder("/")
+            .directory("/")
             .within(&self.within)
-            .start(&self.folder.path().join(run));
+            .start(&self.directory.path().join(run));
         wait::until_true("the coordinator has started", WAIT_TIMEOUT, || {
             process.must_run();
             process.log().contains("coordinator started")
@@ -60,20 +60,20 @@ impl Coordinator {
 
     fn cli(&self) -> Cli {
         let context = self.data().join("context.toml");
-        Cli::new(&context, self.folder.path()).within(&self.within)
+        Cli::new(&context, self.directory.path()).within(&self.within)
     }
 }
 
 /// An agent on its region's machine, installed as described in `docs/operations/deployment.md`.
 struct Agent {
     process: Process,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Agent {
     fn start(network: &Network, coordinator: &Coordinator, region: &str, address: &str) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-machines-").unwrap();
-        let at = |name: &str| folder.path().join(name);
+        let directory = TempDir::with_prefix("vigilmon-machines-").unwrap();
+        let at = |name: &str| directory.path().join(name);
         let token = coordinator
             .cli()
             .ok(&["agent", "token", "add", "--region", region]);
@@ -88,12 +88,12 @@ impl Agent {
         fs::write(at("agent.toml"), settings).unwrap();
         let process = Plan::new(programs::vigilmon("vigilmon-agent"))
             .args([Path::new("--config"), &at("agent.toml")])
-            .folder("/")
+            .directory("/")
             .within(&network.enter(region))
             .start(&at("log"));
         Self {
             process,
-            _folder: folder,
+            _directory: directory,
         }
     }
 }
@@ -110,11 +110,11 @@ fn connected_regions(cli: &Cli) -> Vec<String> {
 
 #[test]
 fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
-    let folder = TempDir::with_prefix("vigilmon-machines-").unwrap();
+    let directory = TempDir::with_prefix("vigilmon-machines-").unwrap();
     let [first, second, third] = REGIONS;
     let late = "sa-east";
     let machines = [COORDINATOR, first, second, third, late];
-    let network = Network::of(&machines, &folder.path().join("log"));
+    let network = Network::of(&machines, &directory.path().join("log"));
     let coordinator = Coordinator::install(&network);
     let mut process = coordinator.start("first");
     let cli = coordinator.cli();

@@ -142,7 +142,7 @@ fn the_default_regions_omit_a_new_region_until_its_first_agent_connects() {
     let apply = |names: &[&str]| {
         let monitor = |name| json!({ "name": name, "http": { "url": url } });
         let file = json!({ "monitors": Vec::from_iter(names.iter().map(monitor)) });
-        std::fs::write(up.folder().join("monitors.yaml"), file.to_string()).unwrap();
+        std::fs::write(up.directory().join("monitors.yaml"), file.to_string()).unwrap();
         cli.run(&words("apply -f monitors.yaml"))
     };
     apply(&["old"]);

@@ -104,7 +104,7 @@ fn every_interface_sets_keeps_and_clears_annotations() {
     up.start_again(&options);
     let (rest, editor) = (Rest::admin(&up), DashboardSession::sign_in(&up, "editor"));
     let apply = |yaml: &str| {
-        std::fs::write(up.folder().join("wanted.yaml"), yaml).unwrap();
+        std::fs::write(up.directory().join("wanted.yaml"), yaml).unwrap();
         cli.ok(&["apply", "-f", "wanted.yaml"])
     };
     let exported = cli.ok(&["export"]);

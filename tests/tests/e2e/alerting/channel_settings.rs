@@ -49,7 +49,7 @@ fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restar
     assert!(body["at"].as_str().unwrap().ends_with('Z'), "{body}");
 
     let stored = || cli.json(&["channel", "show", "local"])["time_zone"].clone();
-    let (exported, file) = (cli.ok(&["export"]), up.folder().join("all.yaml"));
+    let (exported, file) = (cli.ok(&["export"]), up.directory().join("all.yaml"));
     let apply = |zone| {
         std::fs::write(&file, exported.replace("Asia/Tokyo", zone)).unwrap();
         cli.run(&["apply", "-f", file.to_str().unwrap()])
@@ -147,7 +147,7 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
         messages.iter().any(|it| it.kind() == "report.uptime")
     });
 
-    let file = up.folder().join("all.yaml");
+    let file = up.directory().join("all.yaml");
     let apply = |text: &str| {
         std::fs::write(&file, text).unwrap();
         let done = cli.run(&["apply", "-f", file.to_str().unwrap()]);
@@ -369,7 +369,7 @@ fn a_report_with_labels_requires_a_choice_about_alerts() {
     let cli = up.cli();
     let run = |line: &str, code| crate::cli::edits::run(&cli, line, code);
     let only = |name: &str| cli.json(&["channel", "show", name])["report"]["only"].clone();
-    let file = up.folder().join("all.yaml");
+    let file = up.directory().join("all.yaml");
     let apply = |name: &str, report: &str, code| {
         let channel =
             format!("name: {name}, ntfy: {{url: 'http://127.0.0.1:9/a'}}, report: {report}");
@@ -422,7 +422,7 @@ fn removing_its_report_does_not_turn_a_report_channel_into_a_recipient_of_alerts
     let cli = up.cli();
     let run = |line: &str, code| crate::cli::edits::run(&cli, line, code);
     let report = || cli.json(&["channel", "show", "acme"])["report"].clone();
-    let file = up.folder().join("all.yaml");
+    let file = up.directory().join("all.yaml");
     let apply = |kind: &str, code| {
         std::fs::write(&file, format!("channels: [{{name: acme, {kind}}}]")).unwrap();
         run(&format!("apply -f {}", file.display()), code)

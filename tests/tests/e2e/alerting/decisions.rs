@@ -215,7 +215,7 @@ fn advice_and_detection_time_are_printed_as_documented() {
             .starts_with("warning: two: all regions must agree"),
         "{added:?}"
     );
-    let file = fixture.up.folder().join("monitors.yaml");
+    let file = fixture.up.directory().join("monitors.yaml");
     let monitors = ["a", "b"].map(|name| {
         format!(
             "- {{name: {name}, quorum: any, http: {{url: '{}'}}}}\n",
@@ -239,10 +239,10 @@ fn advice_and_detection_time_are_printed_as_documented() {
 
 #[test]
 fn an_excessive_flap_hold_and_malformed_references_are_rejected_together() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let references = "example.com,10.0.0.1:70000";
     let done = run_without_context(
-        folder.path(),
+        directory.path(),
         &["up", "--flap-hold", "25h", "--references", references],
     );
     assert_eq!(done.code, 2);
@@ -254,5 +254,5 @@ fn an_excessive_flap_hold_and_malformed_references_are_rejected_together() {
     ] {
         assert!(done.err.contains(part), "{part}: {}", done.err);
     }
-    assert_eq!(folder.path().read_dir().unwrap().count(), 0);
+    assert_eq!(directory.path().read_dir().unwrap().count(), 0);
 }

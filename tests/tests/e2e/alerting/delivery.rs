@@ -59,8 +59,11 @@ fn a_channel_that_hangs_does_not_hold_up_the_other() {
     target.behave(Behaviour::status(503));
     let mail = fixture.wait_for_mail("DOWN: ", &crate::fixture::without_scheme(&target.url()));
     let broken = wall_time(first_response_at(&target, 503).unwrap());
-    let took = mail.received_at - broken.as_secs_f64();
-    assert!(took < (CHECK_INTERVAL * 8).as_secs_f64(), "{took} s");
+    let duration = mail.received_at - broken.as_secs_f64();
+    assert!(
+        duration < (CHECK_INTERVAL * 8).as_secs_f64(),
+        "{duration} s"
+    );
 }
 
 #[test]

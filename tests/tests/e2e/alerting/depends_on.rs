@@ -37,7 +37,7 @@ fn parents(cli: &Cli, kind: &str, name: &str) -> Value {
 }
 
 fn apply(up: &Up, yaml: &str, flags: &str) -> Done {
-    std::fs::write(up.folder().join("wanted.yaml"), yaml).unwrap();
+    std::fs::write(up.directory().join("wanted.yaml"), yaml).unwrap();
     run(&up.cli(), format!("apply -f wanted.yaml {flags}").trim())
 }
 

@@ -106,7 +106,7 @@ fn the_setting_is_validated_exported_kept_and_cleared() {
         assert_eq!(stored(), expected);
     }
     for (text, expected) in [(exported.replace("down_after: 3m", ""), 0), (exported, 180)] {
-        std::fs::write(fixture.up.folder().join("all.yaml"), text).unwrap();
+        std::fs::write(fixture.up.directory().join("all.yaml"), text).unwrap();
         ok(&fixture.cli, "apply -f all.yaml");
         assert_eq!(stored(), expected);
     }

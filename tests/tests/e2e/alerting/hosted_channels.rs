@@ -39,7 +39,7 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
         jira::KEY,
         alerts.url(jira::BASE)
     );
-    let file = fixture.up.folder().join("channels.yaml");
+    let file = fixture.up.directory().join("channels.yaml");
     let apply = |yaml: &str| {
         std::fs::write(&file, yaml).unwrap();
         cli.ok(&["apply", "-f", file.to_str().unwrap()])

@@ -62,7 +62,7 @@ impl MaintenanceFixture {
     }
 
     fn apply(&self, yaml: &str) -> String {
-        std::fs::write(self.up.folder().join("windows.yaml"), yaml).unwrap();
+        std::fs::write(self.up.directory().join("windows.yaml"), yaml).unwrap();
         self.ok("apply -f windows.yaml")
     }
 }

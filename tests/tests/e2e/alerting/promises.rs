@@ -92,10 +92,10 @@ fn consecutive_failures_are_confirmed_without_waiting_for_the_interval() {
         .receiver
         .wait_for(HOOK, "the alert", WAIT_TIMEOUT * 2, |_| true);
     let first = first_response_at(&target, 503).unwrap();
-    let took = opened.at.duration_since(first);
+    let duration = opened.at.duration_since(first);
     assert!(
-        took <= ALERT_WITHIN,
-        "the alert took {took:?} from the first failed response"
+        duration <= ALERT_WITHIN,
+        "the alert took {duration:?} from the first failed response"
     );
     for region in opened.regions("failing") {
         let before = |hit: &vigilmon_tests::target::Hit| {
@@ -125,9 +125,9 @@ fn a_one_minute_monitor_alerts_within_two_minutes_and_seconds_after_the_first_fa
         "the alert took {latency:?} from the first failed response"
     );
     // One of the three regions checks every 20 seconds.
-    let took = opened.at.duration_since(broken);
+    let duration = opened.at.duration_since(broken);
     let limit = Duration::from_secs(20) + ALERT_WITHIN;
-    assert!(took <= limit, "{took:?} after the outage");
+    assert!(duration <= limit, "{duration:?} after the outage");
 }
 
 /// Adds a monitor with a long interval, and waits for a successful check in every region.

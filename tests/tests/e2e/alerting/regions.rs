@@ -155,10 +155,10 @@ fn an_alert_does_not_wait_for_the_interval() {
         |delivery| delivery.kind() == "incident.opened",
     );
     let broken = first_response_at(&target, 503).unwrap();
-    let took = opened.at.duration_since(broken);
+    let duration = opened.at.duration_since(broken);
     assert!(
-        took <= ALERT_WITHIN,
-        "the alert took {took:?} from the first failed response"
+        duration <= ALERT_WITHIN,
+        "the alert took {duration:?} from the first failed response"
     );
 }
 
@@ -179,8 +179,12 @@ fn a_new_monitor_is_checked_immediately_in_every_region() {
         assert_eq!(target.hits_from(region), 1, "{region}");
     }
     for hit in target.hits() {
-        let took = hit.at.saturating_duration_since(added);
-        assert!(took < Duration::from_secs(5), "{took:?} in {}", hit.region);
+        let duration = hit.at.saturating_duration_since(added);
+        assert!(
+            duration < Duration::from_secs(5),
+            "{duration:?} in {}",
+            hit.region
+        );
     }
 }
 

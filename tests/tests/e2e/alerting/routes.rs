@@ -390,7 +390,7 @@ fn every_way_to_save_a_route_warns_if_a_webhook_would_miss_a_widening() {
     assert!(!is_printed("route edit pager --event opened,updated"));
 
     let file = format!("routes: [{{name: pager, match: {{event: [opened]}}, to: {HOOK}}}]");
-    std::fs::write(fixture.up.folder().join("routes.yaml"), file).unwrap();
+    std::fs::write(fixture.up.directory().join("routes.yaml"), file).unwrap();
     assert!(is_printed("apply -f routes.yaml"));
     assert!(!is_printed("apply -f routes.yaml"));
 
@@ -439,7 +439,7 @@ fn steps_are_configured_as_code_and_exported() {
   - {{name: all, to: {HOOK}, then: [{{after: 5m, to: {ESCALATION}}}, {{after: 1h, to: {MAIL}}}]}}
 "
     );
-    std::fs::write(fixture.up.folder().join("routes.yaml"), text).unwrap();
+    std::fs::write(fixture.up.directory().join("routes.yaml"), text).unwrap();
     let apply = ["apply", "-f", "routes.yaml"];
     fixture.cli.ok(&apply);
     assert_eq!(fixture.cli.ok(&apply), "no changes\n");
@@ -451,7 +451,7 @@ fn steps_are_configured_as_code_and_exported() {
     assert_eq!(shown["then"], then);
 
     let export = fixture.cli.ok(&["export"]);
-    std::fs::write(fixture.up.folder().join("export.yaml"), export).unwrap();
+    std::fs::write(fixture.up.directory().join("export.yaml"), export).unwrap();
     assert_eq!(
         fixture.cli.ok(&["apply", "-f", "export.yaml"]),
         "no changes\n"

@@ -107,7 +107,7 @@ fn each_service_receives_an_incident_and_its_resolution_as_plain_text() {
     assert!(!both(&home, "/message")[0].to_string().contains("{{"));
     assert!(home.requests()[0].path().ends_with("/mobile_app_pixel"));
 
-    let file = up.folder().join("export.yaml");
+    let file = up.directory().join("export.yaml");
     std::fs::write(&file, ok(&cli, "export")).unwrap();
     let applied = cli.ok(&["apply", "-f", file.to_str().unwrap()]);
     assert!(applied.contains("no changes"), "{applied}");

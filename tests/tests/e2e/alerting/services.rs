@@ -130,7 +130,7 @@ fn channels_survive_a_restart_an_export_and_a_form_submission() {
         assert_eq!(saved.status, 303, "{}", saved.body);
     }
     let apply = |text: &str| {
-        let file = up.folder().join("channels.yaml");
+        let file = up.directory().join("channels.yaml");
         std::fs::write(&file, text).unwrap();
         cli.run(&["apply", "-f", file.to_str().unwrap()])
     };
@@ -219,7 +219,7 @@ fn invalid_settings_fail_validation_or_report_the_services_error() {
 fn changing_a_pagerduty_key_during_an_incident_warns_about_the_open_alert() {
     let (fixture, services, site) = (Fixture::with_email(), Services::start(), Target::start());
     let (file, url) = (
-        fixture.up.folder().join("duty.yaml"),
+        fixture.up.directory().join("duty.yaml"),
         services.url("/v2/enqueue"),
     );
     let apply = |digit: &str| {

@@ -34,7 +34,7 @@ fn wait_for_delivery_text(fixture: &Fixture, text: &str) {
 #[test]
 fn a_restart_keeps_the_regions_and_does_not_recreate_an_ended_window() {
     let mut up = Up::start(&Options::new().args(&["--regions", "home"]));
-    let (cli, path) = (up.cli(), up.folder().join("windows.yaml"));
+    let (cli, path) = (up.cli(), up.directory().join("windows.yaml"));
     let file = path.to_str().unwrap();
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap();
     let start = (Time::EPOCH + now).to_string()[..16].replace('T', " ");
@@ -307,7 +307,7 @@ fn no_crash_loses_a_held_notification_or_changes_its_idempotency_key() {
         "after-send",
     ];
     let mut fixture = Fixture::with_email();
-    let (target, armed) = (Target::start(), fixture.up.folder().join("armed"));
+    let (target, armed) = (Target::start(), fixture.up.directory().join("armed"));
     fixture.add_monitor("site", &target.url(), &[]);
     for (round, point) in points.into_iter().enumerate() {
         let options = crate::fixture::options(fixture.mail()).args(&["--flap-hold", "0s"]);

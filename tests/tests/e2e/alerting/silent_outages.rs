@@ -13,7 +13,7 @@ use crate::regions_with_dns::{RegionsWithDns, SITE};
 
 const HOST: &str = "www.shop.test";
 const FREQUENT: &str = "--every 2s --timeout 2s";
-const UNJUDGED: &str = "monitors_unjudged";
+const UNEVALUATED: &str = "monitors_unjudged";
 /// Twice the expected delay, and half of the five minutes that apply without a known reason.
 const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(150);
 
@@ -124,7 +124,7 @@ fn a_record_that_changes_to_a_denied_address_does_not_lower_the_quorum() {
     for resolver in &mut scenario.regions.resolvers[..2] {
         resolver.start_again(&[&format!("host-record={HOST},{DENIED}"), "local=/shop.test/"]);
     }
-    scenario.wait_for_system_incident(UNJUDGED, &["shop", DENIED]);
+    scenario.wait_for_system_incident(UNEVALUATED, &["shop", DENIED]);
     assert_eq!(scenario.status("shop"), "unknown");
     scenario.assert_no_monitor_incident();
 }
@@ -176,10 +176,10 @@ fn newly_unevaluated_monitors_open_a_further_incident() {
         ),
     );
     scenario.add_passing("shop");
-    let first = scenario.wait_for_system_incident(UNJUDGED, &["backup"]);
+    let first = scenario.wait_for_system_incident(UNEVALUATED, &["backup"]);
 
     scenario.regions.resolvers[0].stop_responding();
-    let second = scenario.wait_for_system_incident(UNJUDGED, &["shop", "resolver"]);
+    let second = scenario.wait_for_system_incident(UNEVALUATED, &["shop", "resolver"]);
     assert_ne!(first.incident(), second.incident());
 }
 
@@ -201,8 +201,8 @@ fn monitors_whose_lookups_are_refused_are_reported_to_their_channels_but_not_as_
     // Without the zone or an upstream server, dnsmasq refuses as it does when its queue is full.
     scenario.regions.resolvers[0].start_again(&[]);
     for (name, severity) in [("shop", "critical"), ("blog", "info")] {
-        let opened =
-            scenario.wait_for_system_incident(UNJUDGED, &[name, "refused or referred the query"]);
+        let opened = scenario
+            .wait_for_system_incident(UNEVALUATED, &[name, "refused or referred the query"]);
         assert_eq!(opened.body["data"]["incident"]["severity"], severity);
     }
     let is_any = |_: &Delivery| true;

@@ -40,7 +40,7 @@ fn two_hundred_outages_are_grouped_into_at_most_eight_notifications() {
     let monitor =
         |n| format!("- {{name: m{n}, every: 5s, timeout: 5s, http: {{url: '{url}/{n}'}}}}\n");
     let monitors: String = (0..MONITORS).map(monitor).collect();
-    let file = fixture.up.folder().join("many.yaml");
+    let file = fixture.up.directory().join("many.yaml");
     std::fs::write(&file, format!("monitors:\n{monitors}")).unwrap();
     fixture.cli.ok(&["apply", "-f", file.to_str().unwrap()]);
 

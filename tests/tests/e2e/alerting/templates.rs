@@ -17,7 +17,7 @@ use crate::operations::secrets::assert_no_secret_in_directory;
 const PAGE: &str = "reference/webhooks.md";
 
 fn add(fixture: &Fixture, name: &str, url: &str, template: &str) {
-    let file = fixture.up.folder().join(name);
+    let file = fixture.up.directory().join(name);
     std::fs::write(&file, template).unwrap();
     let (file, header) = (
         format!("@{}", file.display()),
@@ -94,7 +94,7 @@ fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
             .contains("line 2")
     );
     assert_eq!(save(&[]).status, 303);
-    let file = fixture.up.folder().join("all.yaml");
+    let file = fixture.up.directory().join("all.yaml");
     std::fs::write(&file, exported).unwrap();
     assert!(
         fixture

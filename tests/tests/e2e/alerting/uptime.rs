@@ -21,17 +21,17 @@ const MINUTE: u64 = 60;
 struct Site {
     server: Process,
     url: String,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Site {
     fn start() -> Self {
-        let folder = TempDir::new().unwrap();
+        let directory = TempDir::new().unwrap();
         let port = ports::free();
         let mut server = Plan::new(programs::python("python"))
             .args([programs::tests().join("apps/deployed/server.py")])
             .args([port.to_string()])
-            .start(&folder.path().join("log"));
+            .start(&directory.path().join("log"));
         wait::until_true("the site listens", WAIT_TIMEOUT, || {
             server.must_run();
             server.log().contains("listening")
@@ -39,7 +39,7 @@ impl Site {
         Self {
             server,
             url: format!("http://127.0.0.1:{port}"),
-            _folder: folder,
+            _directory: directory,
         }
     }
 

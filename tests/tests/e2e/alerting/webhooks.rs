@@ -37,7 +37,7 @@ impl ExampleReceiver {
     fn start(reader: &Reader, port: u16, program: &str, file: &str, secrets: &str) -> Self {
         let plan = reader.plan(program).args([file, &port.to_string()]);
         let plan = plan.env("WEBHOOK_SECRETS", secrets);
-        let log = reader.folder().join(format!("log-{file}-{port}"));
+        let log = reader.directory().join(format!("log-{file}-{port}"));
         let mut process = plan.start(&log);
         wait::until_true(&format!("{file} listens"), WAIT_TIMEOUT, || {
             process.must_run();

@@ -102,7 +102,7 @@ fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
     let watch = |directory: &Path, cursor: &str, log: &str| {
         let plan = reader.plan("python").args([&driver(), "events"]);
         let plan = plan.args([directory.join("context.toml")]).args([cursor]);
-        plan.start(&reader.folder().join(log))
+        plan.start(&reader.directory().join(log))
     };
     // The type and cursor of each printed event of `site`.
     let printed = |process: &Process| -> Vec<(String, String)> {

@@ -68,7 +68,7 @@ fn an_outage_among_60_monitors_is_explained_within_the_limits_and_without_the_re
         json!({"name": format!("storefront-checkout-{index}"), "http": http, "every": "1m", "labels": {"team": "web"}})
     };
     let objectives = [json!({"name": "web", "labels": {"team": "web"}, "target": "99.9"})];
-    let file = up.folder().join("vigilmon.yaml");
+    let file = up.directory().join("vigilmon.yaml");
     fs::write(
         &file,
         json!({"monitors": Vec::from_iter((0..60).map(monitor)), "objectives": objectives})

@@ -28,7 +28,7 @@ fn number(value: &Value) -> f64 {
 
 /// Returns the arguments that select the file.
 fn file(up: &Up, text: &str) -> String {
-    let path = up.folder().join("objectives.yaml");
+    let path = up.directory().join("objectives.yaml");
     fs::write(&path, text).unwrap();
     format!("-f {}", path.display())
 }

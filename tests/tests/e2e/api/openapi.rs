@@ -18,7 +18,7 @@ fn run(script: &str) {
     let mut process = Plan::new(programs::python("python"))
         .args([script, programs::vigilmon("vigilmon")])
         .env("PYTHONDONTWRITEBYTECODE", "1")
-        .folder(directory.path())
+        .directory(directory.path())
         .within(&namespaces::unshare(&namespaces))
         .start(&directory.path().join("log"));
     assert!(process.wait(TIMEOUT).success(), "{}", process.log());

@@ -28,7 +28,7 @@ fn a_watcher_receives_every_transition_once_across_a_crash() {
     let mut fixture = Fixture::start();
     let target = Target::start();
     fixture.add_monitor("site", &target.url(), &[]);
-    let out = fixture.up.folder().join("watch");
+    let out = fixture.up.directory().join("watch");
     let mut watch = fixture
         .cli
         .start(&["watch", "-o", "json", "--since-cursor", "oldest"], &out);
@@ -78,7 +78,7 @@ fn a_watcher_receives_every_transition_once_across_a_crash() {
         .iter()
         .find(|e| event_types(&[(*e).clone()], "site").len() == 1);
     let cursor = cursor.unwrap()["cursor"].as_str().unwrap();
-    let again = fixture.up.folder().join("again");
+    let again = fixture.up.directory().join("again");
     let again = fixture
         .cli
         .start(&["watch", "-o", "json", "--since-cursor", cursor], &again);
@@ -118,7 +118,7 @@ fn a_foreign_cursor_is_rejected_with_the_oldest_valid_one() {
             "{rejected:#?}"
         );
     }
-    let out = fixture.up.folder().join("watch");
+    let out = fixture.up.directory().join("watch");
     let viewer = fixture
         .cli
         .json(&["token", "add", "--role", "viewer", "--label", "wall"]);

@@ -12,18 +12,18 @@ use crate::fixture::Fixture;
 
 #[test]
 fn an_mtls_server_is_checked_from_flags_and_files() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let authority = Authority::new();
-    fs::write(folder.path().join("ca.pem"), authority.pem()).unwrap();
+    fs::write(directory.path().join("ca.pem"), authority.pem()).unwrap();
     for name in ["server", "check", "other"] {
-        let own = folder.path().join(name);
+        let own = directory.path().join(name);
         fs::create_dir(&own).unwrap();
         // OpenSSL takes a certificate with the subject of its CA for a self-signed one.
         authority.issue(&own, |it| {
             it.distinguished_name.push(DnType::CommonName, name)
         });
     }
-    let file = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
+    let file = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
     let port = ports::free();
     let tls = format!(
         "listen 127.0.0.1:{port} ssl; ssl_certificate {}; ssl_certificate_key {}; \
@@ -81,7 +81,7 @@ fn an_mtls_server_is_checked_from_flags_and_files() {
         exported.contains("client_key: keep") && !exported.contains("PRIVATE"),
         "{exported}"
     );
-    fs::write(folder.path().join("exported.yaml"), &exported).unwrap();
+    fs::write(directory.path().join("exported.yaml"), &exported).unwrap();
     let same = fixture.cli.ok(&["apply", "-f", &file("exported.yaml")]);
     assert!(same.contains("no changes"), "{same}");
 
@@ -89,7 +89,7 @@ fn an_mtls_server_is_checked_from_flags_and_files() {
         "monitors:\n  - name: vault\n    every: 1s\n    tls:\n      address: localhost:{port}\n      ip: 4\n      \
          tls_ca: ca.pem\n      client_cert: check/cert.pem\n      client_key: check/key.pem\n"
     );
-    fs::write(folder.path().join("wanted.yaml"), config).unwrap();
+    fs::write(directory.path().join("wanted.yaml"), config).unwrap();
     fixture.cli.ok(&["apply", "-f", &file("wanted.yaml")]);
     fixture.wait_for_status("vault", "up");
 
@@ -107,7 +107,7 @@ fn an_mtls_server_is_checked_from_flags_and_files() {
 /// Before OpenSSL 3.2, these commands create an X.509 version 1 certificate.
 #[test]
 fn a_client_certificate_made_by_plain_openssl_commands_is_accepted() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for line in [
         "req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -keyout ca.key -out ca.pem",
         "req -newkey rsa:2048 -nodes -subj /CN=check -keyout check.key -out check.csr",
@@ -115,13 +115,13 @@ fn a_client_certificate_made_by_plain_openssl_commands_is_accepted() {
     ] {
         let output = Command::new(vigilmon_tests::programs::system("openssl"))
             .args(line.split(' '))
-            .current_dir(folder.path())
+            .current_dir(directory.path())
             .output()
             .unwrap();
         assert!(output.status.success(), "{output:?}");
     }
-    Authority::new().issue(folder.path(), |_| {});
-    let file = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
+    Authority::new().issue(directory.path(), |_| {});
+    let file = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
     let port = ports::free();
     let tls = format!(
         "listen 127.0.0.1:{port} ssl; ssl_certificate {}; ssl_certificate_key {}; \

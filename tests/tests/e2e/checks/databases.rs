@@ -313,7 +313,7 @@ fn assert_password_lifecycle(mut up: Up, url: &str) {
     assert!(exported.contains("password: keep"), "{exported}");
     let original = format!("monitors:\n- name: cache\n  redis: {{url: '{url}'}}\n");
     for file in [&exported, &original] {
-        fs::write(up.folder().join("cache.yaml"), file).unwrap();
+        fs::write(up.directory().join("cache.yaml"), file).unwrap();
         assert_eq!(cli.ok(&["apply", "-f", "cache.yaml"]), "no changes\n");
     }
     output.extend([added.out, added.err, exported, up.process().log()]);

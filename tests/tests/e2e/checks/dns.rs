@@ -208,8 +208,8 @@ fn a_monitor_from_a_file_detects_a_changed_record() {
     let mut server = Dnsmasq::start(&RECORDS);
     let up = up();
     let cli = up.cli();
-    let folder = TempDir::with_prefix("vigilmon-dns-").unwrap();
-    let file = folder.path().join("dns.yaml");
+    let directory = TempDir::with_prefix("vigilmon-dns-").unwrap();
+    let file = directory.path().join("dns.yaml");
     let monitors = format!(
         "monitors:
   - name: mail

@@ -75,7 +75,7 @@ fn the_inversion_survives_updates_that_do_not_specify_it() {
     fixture.restart();
     let is_inverted = || fixture.monitor("closed")["invert"] == true;
     let apply = |file: &str| {
-        fs::write(fixture.up.folder().join("all.yaml"), file).unwrap();
+        fs::write(fixture.up.directory().join("all.yaml"), file).unwrap();
         fixture.cli.ok(&["apply", "-f", "all.yaml"])
     };
     let exported = fixture.cli.ok(&["export"]);

@@ -75,7 +75,7 @@ fn database_ports_are_checked_from_flags_and_files() {
         "monitors:\n- name: cache file\n  every: 1s\n  tcp: {{address: '{redis}', send: \"PING\\r\\n\", \
          expect: '+PONG\\r\\n', max_latency: 800ms}}\n"
     );
-    fs::write(fixture.up.folder().join("tcp.yaml"), file).unwrap();
+    fs::write(fixture.up.directory().join("tcp.yaml"), file).unwrap();
     fixture.cli.ok(&["apply", "-f", "tcp.yaml"]);
     fixture.wait_for_status("cache file", "up");
     let again = fixture.cli.ok(&["apply", "-f", "tcp.yaml"]);
@@ -107,14 +107,14 @@ fn database_ports_are_checked_from_flags_and_files() {
 
 #[test]
 fn certificates_are_checked_on_servers_of_any_protocol() {
-    let folder = TempDir::new().unwrap();
+    let directory = TempDir::new().unwrap();
     let sub = |name: &str| {
-        let path = folder.path().join(name);
+        let path = directory.path().join(name);
         fs::create_dir(&path).unwrap();
         path
     };
     let authority = Authority::new();
-    let trusted = folder.path().join("ca.pem");
+    let trusted = directory.path().join("ca.pem");
     fs::write(&trusted, authority.pem()).unwrap();
     let good = authority.issue(&sub("good"), |_| {});
     let expired = authority.issue(&sub("expired"), |certificate| {
@@ -125,7 +125,7 @@ fn certificates_are_checked_on_servers_of_any_protocol() {
 
     // nginx runs as `nobody`, and temporary directories are private.
     let all = fs::Permissions::from_mode(0o755);
-    fs::set_permissions(folder.path(), all).unwrap();
+    fs::set_permissions(directory.path(), all).unwrap();
     let (plain, web) = (ports::free(), ports::free());
     let [certificate, key] = good.each_ref().map(|file| file.display());
     let tls = format!(
@@ -171,9 +171,9 @@ fn certificates_are_checked_on_servers_of_any_protocol() {
 
 #[test]
 fn grpc_servers_are_up_while_they_report_serving() {
-    let folder = TempDir::new().unwrap();
+    let directory = TempDir::new().unwrap();
     let authority = Authority::new();
-    let identity = authority.issue(folder.path(), |_| {});
+    let identity = authority.issue(directory.path(), |_| {});
     let plain = HealthServer::start(None);
     let over_tls = HealthServer::start(Some(&identity));
     let fixture = Fixture::start();
@@ -184,12 +184,12 @@ fn grpc_servers_are_up_while_they_report_serving() {
         "cart",
         &["--grpc", &at(&plain), "--service", "shop.v1.Cart"],
     );
-    fs::write(fixture.up.folder().join("ca.pem"), authority.pem()).unwrap();
+    fs::write(fixture.up.directory().join("ca.pem"), authority.pem()).unwrap();
     let file = format!(
         "monitors:\n- name: secured\n  every: 1s\n  grpc: {{address: '{}', over_tls: true, tls_ca: ca.pem}}\n",
         at(&over_tls)
     );
-    fs::write(fixture.up.folder().join("grpc.yaml"), file).unwrap();
+    fs::write(fixture.up.directory().join("grpc.yaml"), file).unwrap();
     fixture.cli.ok(&["apply", "-f", "grpc.yaml"]);
     fixture.wait_for_status("secured", "up");
 

@@ -155,14 +155,14 @@ fn smtp_servers_are_checked_with_and_without_tls() {
 
 #[test]
 fn imap_and_pop3_servers_are_checked_and_warn_of_an_expiring_certificate() {
-    let folder = TempDir::new().unwrap();
+    let directory = TempDir::new().unwrap();
     let authority = Authority::new();
-    let identity = authority.issue(folder.path(), |certificate| {
+    let identity = authority.issue(directory.path(), |certificate| {
         certificate.not_after = (SystemTime::now() + Duration::from_secs(10 * 86_400)).into();
     });
     let dovecot = Dovecot::start(&identity);
     let fixture = Fixture::with_email();
-    fs::write(fixture.up.folder().join("ca.pem"), authority.pem()).unwrap();
+    fs::write(fixture.up.directory().join("ca.pem"), authority.pem()).unwrap();
     let mut cases = Vec::new();
     for (flag, other, ports) in [
         ("--imap", "--pop3", dovecot.imap),
@@ -184,7 +184,7 @@ fn imap_and_pop3_servers_are_checked_and_warn_of_an_expiring_certificate() {
         "monitors:\n- name: imap\n  every: 2s\n  imap: {{address: 'localhost:{}', starttls: true, tls_ca: ca.pem}}\n",
         dovecot.imap[0]
     );
-    fs::write(fixture.up.folder().join("mail.yaml"), file).unwrap();
+    fs::write(fixture.up.directory().join("mail.yaml"), file).unwrap();
     fixture.cli.ok(&["apply", "-f", "mail.yaml"]);
     assert_eq!(
         fixture.cli.ok(&["apply", "-f", "mail.yaml"]),

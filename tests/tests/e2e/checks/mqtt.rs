@@ -52,7 +52,7 @@ fn mqtt_brokers_are_checked_from_flags_and_files() {
     assert_eq!(shown["mqtt"]["topic"], status);
     let exported = fixture.cli.ok(&["export"]);
     assert!(!format!("{shown}{exported}").contains("canary"));
-    fs::write(fixture.up.folder().join("export.yaml"), exported).unwrap();
+    fs::write(fixture.up.directory().join("export.yaml"), exported).unwrap();
     let applied = fixture.cli.ok(&["apply", "-f", "export.yaml"]);
     assert_eq!(applied, "no changes\n");
 

@@ -70,7 +70,7 @@ impl Site {
     fn deactivate_django_users(&self) {
         let script = "import sqlite3\n\
             with sqlite3.connect('db.sqlite3') as db: db.execute('UPDATE auth_user SET is_active = 0')";
-        let python = Plan::new(programs::python("python")).folder(self.directory.path());
+        let python = Plan::new(programs::python("python")).directory(self.directory.path());
         assert!(
             python
                 .args(["-c", script])
@@ -137,7 +137,7 @@ fn a_rest_object_is_created_read_and_deleted_even_after_a_failure() {
     );
 
     let broken = steps.replace(r#"== "probe-"#, r#"== "other-"#);
-    fs::write(fixture.up.folder().join("broken.yaml"), broken).unwrap();
+    fs::write(fixture.up.directory().join("broken.yaml"), broken).unwrap();
     let flags = |secret| {
         [
             "--multistep",

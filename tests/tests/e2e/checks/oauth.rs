@@ -96,7 +96,7 @@ fn assert_saved_monitor(fixture: &Fixture, provider: &Provider) {
     let text = fixture.cli.ok(&["monitor", "show", "api"]);
     let (exported, audit) = (fixture.cli.ok(&["export"]), fixture.cli.ok(&["audit"]));
     assert!(!format!("{shown}{text}{exported}{audit}").contains("canary"));
-    fs::write(fixture.up.folder().join("export.yaml"), exported).unwrap();
+    fs::write(fixture.up.directory().join("export.yaml"), exported).unwrap();
     let applied = fixture.cli.ok(&["apply", "-f", "export.yaml"]);
     assert_eq!(applied, "no changes\n");
 }

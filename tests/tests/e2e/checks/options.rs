@@ -28,7 +28,7 @@ fn assert_hidden_and_exported(fixture: &Fixture, name: &str, secret: &str) {
     ] {
         assert!(!output.contains(secret), "{output}");
     }
-    fs::write(fixture.up.folder().join("exported.yaml"), exported).unwrap();
+    fs::write(fixture.up.directory().join("exported.yaml"), exported).unwrap();
     fixture.cli.ok(&["diff", "-f", "exported.yaml"]);
 }
 
@@ -41,13 +41,13 @@ fn assert_rejected(cli: &Cli, flags: &[&str], cause: &str) {
 
 #[test]
 fn http_checks_go_through_http_and_socks5_proxies() {
-    let folder = TempDir::new().unwrap();
+    let directory = TempDir::new().unwrap();
     // nginx runs as nobody.
-    fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let authority = Authority::new();
-    let ca = folder.path().join("ca.pem");
+    let ca = directory.path().join("ca.pem");
     fs::write(&ca, authority.pem()).unwrap();
-    let identity = authority.issue(folder.path(), |_| {});
+    let identity = authority.issue(directory.path(), |_| {});
     let [certificate, key] = identity.each_ref().map(|file| file.display());
     let (plain, secure, closed) = (ports::free(), ports::free(), ports::free());
     let config = format!(
@@ -127,9 +127,13 @@ fn http_checks_go_through_http_and_socks5_proxies() {
 
 #[test]
 fn a_proxys_cached_page_or_denial_is_not_taken_for_the_targets_response() {
-    let folder = TempDir::new().unwrap();
-    fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    let (port, denied, outage) = (ports::free(), ports::free(), folder.path().join("outage"));
+    let directory = TempDir::new().unwrap();
+    fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    let (port, denied, outage) = (
+        ports::free(),
+        ports::free(),
+        directory.path().join("outage"),
+    );
     let config = format!(
         "if (-f {}) {{ return 500; }}\n\
          location / {{ add_header Last-Modified 'Wed, 01 Jan 2020 00:00:00 GMT'; return 200 ok; }}",

@@ -32,14 +32,14 @@ pub(super) const ALLOW_DATAGRAM_SOCKETS: &str = "echo '0 0' >/proc/sys/net/ipv4/
 pub(crate) struct Machine {
     // Declared first, so that the process stops before its directory is removed.
     process: Process,
-    folder: TempDir,
+    directory: TempDir,
     within: Vec<OsString>,
 }
 
 impl Machine {
     /// Starts `vigilmon up`, wrapped in the command `limits` unless that is empty.
     pub(crate) fn start(network: &Network, limits: &[&str]) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-ping-").unwrap();
+        let directory = TempDir::with_prefix("vigilmon-ping-").unwrap();
         let within = network.enter(MACHINES[0]);
         let limited: Vec<OsString> = within
             .iter()
@@ -47,15 +47,15 @@ impl Machine {
             .chain(limits.iter().map(OsString::from))
             .collect();
         let options = Options::new().args(&["--regions", REGION]).within(&limited);
-        let mut process = launch_in(folder.path(), &options);
-        let context = folder.path().join("data/context.toml");
+        let mut process = launch_in(directory.path(), &options);
+        let context = directory.path().join("data/context.toml");
         wait::until_true("the context file is created", WAIT_TIMEOUT, || {
             process.must_run();
             context.exists()
         });
         let machine = Self {
             process,
-            folder,
+            directory,
             within,
         };
         wait::until_true_slow("the region's agent is connected", WAIT_TIMEOUT, || {
@@ -66,8 +66,8 @@ impl Machine {
     }
 
     pub(crate) fn cli(&self) -> Cli {
-        let context = self.folder.path().join("data/context.toml");
-        Cli::new(&context, self.folder.path()).within(&self.within)
+        let context = self.directory.path().join("data/context.toml");
+        Cli::new(&context, self.directory.path()).within(&self.within)
     }
 
     /// Runs an on-demand check. Returns the outcome, reason code and reason text.
@@ -121,8 +121,8 @@ fn drop_requests(network: &Network, filter: &str) {
 
 #[test]
 fn a_host_is_down_when_more_packets_are_lost_than_allowed() {
-    let folder = TempDir::with_prefix("vigilmon-ping-").unwrap();
-    let network = Network::of(&MACHINES, &folder.path().join("log"));
+    let directory = TempDir::with_prefix("vigilmon-ping-").unwrap();
+    let network = Network::of(&MACHINES, &directory.path().join("log"));
     let machine = Machine::start(&network, &[]);
     let ping = ["--ping", HOST, "--timeout", "2s"];
     assert_eq!(machine.check(&ping).0, "up");
@@ -150,7 +150,7 @@ fn a_host_is_down_when_more_packets_are_lost_than_allowed() {
 
     // The same check as a saved monitor, applied from a file.
     let cli = machine.cli();
-    let file = folder.path().join("ping.yaml");
+    let file = directory.path().join("ping.yaml");
     let monitor = format!(
         "monitors:\n  - {{name: host, every: 1s, ping: {{host: {HOST}, packets: 2, max_loss: 0}}}}\n"
     );
@@ -170,8 +170,8 @@ fn a_host_is_down_when_more_packets_are_lost_than_allowed() {
 
 #[test]
 fn ping_checks_require_raw_or_datagram_icmp_sockets() {
-    let folder = TempDir::with_prefix("vigilmon-ping-").unwrap();
-    let network = Network::of(&MACHINES, &folder.path().join("log"));
+    let directory = TempDir::with_prefix("vigilmon-ping-").unwrap();
+    let network = Network::of(&MACHINES, &directory.path().join("log"));
     let loopback_pings = [["--ping", "127.0.0.1"], ["--ping", "::1"]];
 
     let machine = Machine::start(&network, &NO_RAW_SOCKETS);

@@ -50,7 +50,7 @@ fn new_and_imported_monitors_warn_only_about_overdue_renewals() {
             servers.push(server);
         }
     }
-    let [source, converted] = ["kuma.json", "kuma.yaml"].map(|it| fixture.up.folder().join(it));
+    let [source, converted] = ["kuma.json", "kuma.yaml"].map(|it| fixture.up.directory().join(it));
     let backup = json!({"version": "1.23.0", "monitorList": backup, "notificationList": []});
     fs::write(&source, backup.to_string()).unwrap();
     let yaml = fixture

@@ -111,7 +111,7 @@ fn parameters_stay_literal_in_every_interface() {
     let stored = |name| cli.json(&["monitor", "show", name])["script"]["param"].clone();
     assert_eq!(stored("disk"), params);
 
-    let file = up.folder().join("all.yaml");
+    let file = up.directory().join("all.yaml");
     fs::write(&file, cli.ok(&["export"])).unwrap();
     let apply = ["apply", "-f", file.to_str().unwrap()];
     assert_eq!(cli.ok(&apply), "no changes\n");
@@ -194,7 +194,7 @@ fn an_untrusted_project_runs_scripts_only_in_its_own_regions() {
     assert_rejected(&acme, "monitor edit a --regions shared", OWN_ONLY);
     assert_rejected(&acme, "region replace own shared", OWN_ONLY);
     assert_eq!(acme.ok(&words("region assign shared")), "no changes\n");
-    let file = up.folder().join("acme.yaml");
+    let file = up.directory().join("acme.yaml");
     fs::write(
         &file,
         "monitors: [{name: b, script: {name: say}, regions: [shared]}]",

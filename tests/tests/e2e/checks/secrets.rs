@@ -98,8 +98,8 @@ fn every_secret_survives_every_interface_and_is_never_revealed() {
     let [address, elsewhere] = servers
         .each_ref()
         .map(|server| server.local_addr().unwrap().to_string());
-    let folder = tempfile::tempdir().unwrap();
-    let pem = Authority::new().issue(folder.path(), |_| {});
+    let directory = tempfile::tempdir().unwrap();
+    let pem = Authority::new().issue(directory.path(), |_| {});
     let pem = pem.map(|path| path.to_str().unwrap().to_owned());
     let private_key = fs::read_to_string(&pem[1]).unwrap();
     // The first line of Base64 is mostly the same in all keys.
@@ -115,7 +115,7 @@ fn every_secret_survives_every_interface_and_is_never_revealed() {
         done.out
     };
 
-    let steps = folder.path().join("steps.yaml");
+    let steps = directory.path().join("steps.yaml");
     fs::write(&steps, "- url: /login").unwrap();
     let steps_flag = format!("--steps=@{}", steps.display());
     let mut samples = Vec::new();
@@ -163,7 +163,7 @@ fn every_secret_survives_every_interface_and_is_never_revealed() {
     assert_eq!(cli.ok(&["export", "--show-secrets"]), complete);
 
     for exported in [run(&["export"]), complete] {
-        let file = folder.path().join("all.yaml");
+        let file = directory.path().join("all.yaml");
         fs::write(&file, exported).unwrap();
         let applied = run(&["apply", "-f", file.to_str().unwrap()]);
         assert_eq!(applied, "no changes\n");
@@ -172,7 +172,7 @@ fn every_secret_survives_every_interface_and_is_never_revealed() {
     run(&["audit", "-o", "json", "--since", "1h"]);
     up.stop();
     for secret in secrets {
-        assert_no_secret_in_directory(up.folder(), secret);
+        assert_no_secret_in_directory(up.directory(), secret);
     }
 }
 
@@ -200,7 +200,7 @@ fn applying_a_masked_export_changes_no_secret_at_the_target_or_the_webhook() {
             "body": body, "bearer": SECRET,
         }}],
     });
-    let file = up.folder().join("all.yaml");
+    let file = up.directory().join("all.yaml");
     let apply = |text: &str| {
         fs::write(&file, text).unwrap();
         let done = cli.run(&["apply", "-f", file.to_str().unwrap()]);
@@ -239,7 +239,7 @@ fn applying_a_masked_export_changes_no_secret_at_the_target_or_the_webhook() {
     assert_sent("prod");
 
     up.stop();
-    assert_no_secret_in_directory(up.folder(), SECRET);
+    assert_no_secret_in_directory(up.directory(), SECRET);
 }
 
 /// Asserts that every way of specifying a new check rejects the URL, without quoting `hunter2`.
@@ -247,7 +247,7 @@ fn applying_a_masked_export_changes_no_secret_at_the_target_or_the_webhook() {
 fn assert_rejected(up: &Up, check_type: &str, url: &str, expected: &str) {
     let (flag, file) = (
         format!("--{check_type}={url}"),
-        up.folder().join("new.yaml"),
+        up.directory().join("new.yaml"),
     );
     let monitors = json!({ "monitors": [{ "name": "new", check_type: { "url": url } }] });
     fs::write(&file, monitors.to_string()).unwrap();
@@ -305,7 +305,7 @@ fn a_redis_username_without_a_password_is_rejected_unless_it_is_stored() {
     cli.ok(&["monitor", "edit", "stored", "--redis", &url("default")]);
     let changes = cli.rows(&["changes"]);
     cli.ok(&["undo", changes[0]["id"].as_str().unwrap()]);
-    let file = up.folder().join("all.yaml");
+    let file = up.directory().join("all.yaml");
     fs::write(&file, exported).unwrap();
     let applied = cli.ok(&["apply", "-f", file.to_str().unwrap()]);
     assert_eq!(applied, "no changes\n");

@@ -61,7 +61,7 @@ fn websocket_servers_are_checked_from_flags_and_files() {
     assert_eq!(shown["ws"]["expect"], "hi");
     let exported = fixture.cli.ok(&["export"]);
     assert!(!format!("{shown}{exported}").contains("canary"));
-    fs::write(fixture.up.folder().join("export.yaml"), exported).unwrap();
+    fs::write(fixture.up.directory().join("export.yaml"), exported).unwrap();
     let applied = fixture.cli.ok(&["apply", "-f", "export.yaml"]);
     assert_eq!(applied, "no changes\n");
 

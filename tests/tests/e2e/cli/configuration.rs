@@ -26,7 +26,7 @@ sys.exit('; '.join(wrong) if wrong else 0)
 const HINT: &str = "hint: run `vigilmon heartbeat show NAME` to get a ping URL\n";
 
 fn write(up: &Up, name: &str, text: &str) {
-    let path = up.folder().join(name);
+    let path = up.directory().join(name);
     fs::create_dir_all(path.parent().expect("a directory can be created"))
         .expect("the directory can be created");
     fs::write(path, text).expect("the file can be written");
@@ -83,7 +83,10 @@ fn the_documented_examples_apply_idempotently() {
     for (n, example) in examples.iter().enumerate() {
         let file = format!("{n}.yaml");
         write(&up, &file, example);
-        assert_matches_schema(&up.folder().join("schema.json"), &up.folder().join(&file));
+        assert_matches_schema(
+            &up.directory().join("schema.json"),
+            &up.directory().join(&file),
+        );
         let first = cli.run(&["apply", "-f", &file]);
         assert!(first.out.contains("applied: "), "{first:#?}");
         let all_are_routed = !first.err.contains("no channel is notified");
@@ -99,7 +102,10 @@ fn the_documented_examples_apply_idempotently() {
     write(&up, "export.yaml", &exported);
     write(&up, "export.json", &cli.ok(&["export", "-o", "json"]));
     for file in ["export.yaml", "export.json"] {
-        assert_matches_schema(&up.folder().join("schema.json"), &up.folder().join(file));
+        assert_matches_schema(
+            &up.directory().join("schema.json"),
+            &up.directory().join(file),
+        );
         assert_eq!(cli.ok(&["apply", "-f", file]), "no changes\n");
     }
 }
@@ -190,7 +196,7 @@ fn files_over_the_limits_are_rejected_with_the_location() {
     let missing = cli.run(&["apply", "-f", "missing.yaml"]);
     assert_eq!(missing.code, 1, "{missing:#?}");
     assert!(missing.err.contains("missing.yaml"), "{missing:#?}");
-    fs::create_dir(up.folder().join("empty")).unwrap();
+    fs::create_dir(up.directory().join("empty")).unwrap();
     assert_eq!(cli.run(&["apply", "-f", "empty"]).code, 1);
 }
 
@@ -262,7 +268,7 @@ fn an_export_that_fails_leaves_the_file_as_it_was() {
     up.stop();
     let failed = cli.run(&["export", "--to", "all.yaml", "--force"]);
     assert_eq!(failed.code, 4, "{failed:#?}");
-    let kept = fs::read_to_string(up.folder().join("all.yaml")).unwrap();
+    let kept = fs::read_to_string(up.directory().join("all.yaml")).unwrap();
     assert_eq!(kept, "monitors: []\n");
 }
 
@@ -273,7 +279,7 @@ fn an_export_overwrites_a_file_only_on_request() {
     let by_hand = "# ours\nmonitors: [{name: a, http: {url: 'http://127.0.0.1:9/'}}]\n";
     write(&up, "all.yaml", by_hand);
     cli.ok(&["apply", "-f", "all.yaml"]);
-    let read = || fs::read_to_string(up.folder().join("all.yaml")).unwrap();
+    let read = || fs::read_to_string(up.directory().join("all.yaml")).unwrap();
 
     let rejected = cli.run(&["export", "--to", "all.yaml"]);
     assert_eq!(
@@ -334,11 +340,11 @@ fn files_from_windows_editors_and_templates_are_accepted() {
         utf16(u16::to_be_bytes),
     ];
     for bytes in saved {
-        fs::write(up.folder().join("saved.yaml"), bytes).unwrap();
+        fs::write(up.directory().join("saved.yaml"), bytes).unwrap();
         assert_eq!(cli.ok(&["apply", "-f", "saved.yaml"]), "no changes\n");
     }
     let latin: Vec<u8> = text.chars().map(|c| u8::try_from(c).unwrap()).collect();
-    fs::write(up.folder().join("latin.yaml"), latin).unwrap();
+    fs::write(up.directory().join("latin.yaml"), latin).unwrap();
     let rejected = cli.run(&["apply", "-f", "latin.yaml"]);
     assert_eq!(rejected.code, 1, "{rejected:#?}");
     assert!(rejected.err.contains("latin.yaml:2:"), "{rejected:#?}");
@@ -496,17 +502,17 @@ fn concurrent_applies_do_not_interleave() {
 
 #[test]
 fn up_applies_files_at_startup_or_exits_with_their_errors() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let good = monitors("m", 2, "web") + "heartbeats: [{name: nightly, every: 25h}]\n";
-    fs::write(folder.path().join("good.yaml"), good).unwrap();
+    fs::write(directory.path().join("good.yaml"), good).unwrap();
     let text = monitors("m", 1, "web") + "  regions: [mars]\n";
     let bad = text.replace("}}\n", "}, regions: [mars]}\n");
     fs::write(
-        folder.path().join("bad.yaml"),
+        directory.path().join("bad.yaml"),
         bad.replace("  regions: [mars]\n", ""),
     )
     .unwrap();
-    fs::write(folder.path().join("unknown.yaml"), "monitor: []").unwrap();
+    fs::write(directory.path().join("unknown.yaml"), "monitor: []").unwrap();
 
     for (file, expected) in [
         ("unknown.yaml", "did you mean `monitors`?"),
@@ -514,12 +520,12 @@ fn up_applies_files_at_startup_or_exits_with_their_errors() {
         ("missing.yaml", "missing.yaml"),
     ] {
         let options = Options::new().args(&["-f", file]);
-        let mut process = up::launch_in(folder.path(), &options);
+        let mut process = up::launch_in(directory.path(), &options);
         let status = process.wait(WAIT_TIMEOUT);
         assert_eq!(status.code(), Some(1), "{}", process.log());
         assert!(process.log().contains(expected), "{}", process.log());
     }
-    let mut up = Up::start_in(folder, &Options::new().args(&["-f", "good.yaml"]));
+    let mut up = Up::start_in(directory, &Options::new().args(&["-f", "good.yaml"]));
     assert_eq!(names(&up.cli()), ["m0", "m1"]);
     assert_eq!(up.cli().rows(&["heartbeat", "list"]).len(), 1);
     let log = up.process().log();
@@ -530,10 +536,10 @@ fn up_applies_files_at_startup_or_exits_with_their_errors() {
 #[test]
 fn apply_is_atomic_across_a_crash() {
     for point in ["state-before-commit", "state-after-commit"] {
-        let folder = tempfile::tempdir().unwrap();
-        let armed = folder.path().join("armed");
+        let directory = tempfile::tempdir().unwrap();
+        let armed = directory.path().join("armed");
         let options = Options::new().fault(&format!("{point}@{}", armed.display()));
-        let mut up = Up::start_in(folder, &options);
+        let mut up = Up::start_in(directory, &options);
         write(&up, "all.yaml", &monitors("m", 300, "web"));
         fs::write(&armed, "").unwrap();
         let done = up.cli().run(&["apply", "-f", "all.yaml"]);

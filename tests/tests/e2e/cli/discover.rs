@@ -43,7 +43,7 @@ impl Site {
 
     fn spawn(&self, flags: &str) -> Process {
         let line = self.line(&format!("{flags} --every 1s"));
-        let log = self.up.folder().join("discover.log");
+        let log = self.up.directory().join("discover.log");
         self.cli.start(&words(&line), &log)
     }
 
@@ -90,7 +90,7 @@ fn container(name: &str, state: &str, labels: &Value) -> Value {
 fn a_pass_creates_and_updates_monitors_and_an_unchanged_one_writes_nothing() {
     let site = Site::start();
     let defaults = "monitor: {every: 5m, labels: {team: ops}}";
-    fs::write(site.up.folder().join("defaults.yaml"), defaults).unwrap();
+    fs::write(site.up.directory().join("defaults.yaml"), defaults).unwrap();
     let annotations = json!({"vigilmon.every": "1m", "vigilmon.description": "${HOME}"});
     let mut young = enabled("young");
     young["metadata"]["creationTimestamp"] = json!("2999-01-01T00:00:00Z");

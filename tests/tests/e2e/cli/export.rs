@@ -17,7 +17,7 @@ pub(crate) fn run(up: &Up, line: &str) -> Done {
 }
 
 pub(crate) fn apply(up: &Up, text: &str) -> Done {
-    fs::write(up.folder().join("input.yaml"), text).unwrap();
+    fs::write(up.directory().join("input.yaml"), text).unwrap();
     up.cli().run(&["apply", "-f", "input.yaml"])
 }
 
@@ -61,7 +61,7 @@ monitors:
     assert_ne!(rejected.code, 0);
     assert!(rejected.err.contains("--show-secrets"), "{rejected:#?}");
 
-    let path = up.folder().join("complete.yaml");
+    let path = up.directory().join("complete.yaml");
     fs::write(&path, "").unwrap();
     run(&up, "export --show-secrets --to complete.yaml --force");
     assert_eq!(

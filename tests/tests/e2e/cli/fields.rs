@@ -202,7 +202,15 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         documented.check(line, &printed);
         printed
     };
-    let file = |name: &str| fixture.up.folder().join(name).to_str().unwrap().to_owned();
+    let file = |name: &str| {
+        fixture
+            .up
+            .directory()
+            .join(name)
+            .to_str()
+            .unwrap()
+            .to_owned()
+    };
     let id = |value: &Value| value["id"].as_str().unwrap().to_owned();
 
     let target = Target::start();

@@ -132,7 +132,7 @@ fn start_receiver(reader: &Reader, server: &str, port: u16) -> Process {
     let command = command.unwrap().replace(".venv/bin/", "exec ");
     let command = command.replace("9000", &port.to_string());
     let plan = reader.plan("sh").args(["-c", command.as_str()]);
-    let mut receiver = plan.start(&reader.folder().join("receiver.log"));
+    let mut receiver = plan.start(&reader.directory().join("receiver.log"));
     wait::until_true("the receiver is listening", WAIT_TIMEOUT, || {
         receiver.must_run();
         TcpStream::connect(("127.0.0.1", port)).is_ok()

@@ -198,7 +198,7 @@ fn malformed_input_is_rejected_with_field_value_and_fix_and_changes_nothing() {
 fn editor_artifacts_are_stripped_from_a_secret_file() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
-    let path = up.folder().join("url");
+    let path = up.directory().join("url");
     let add = |name: &str, bytes: &[u8]| {
         std::fs::write(&path, bytes).unwrap();
         cli.run(&["channel", "add", name, "--slack", "@url"])
@@ -239,8 +239,8 @@ fn a_duplicate_name_is_rejected() {
 
 #[test]
 fn a_missing_context_error_lists_the_searched_locations() {
-    let folder = tempfile::tempdir().unwrap();
-    let done = vigilmon_tests::cli::run_without_context(folder.path(), &["monitor", "list"]);
+    let directory = tempfile::tempdir().unwrap();
+    let done = vigilmon_tests::cli::run_without_context(directory.path(), &["monitor", "list"]);
     assert_ne!(done.code, 0);
     for location in [
         "--context",

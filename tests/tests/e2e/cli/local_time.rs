@@ -98,7 +98,7 @@ fn a_window_uses_the_zone_name_in_its_start() {
         );
     }
     let file = format!("maintenance: [{{name: backup, at: {at}, for: 1h, every: daily}}]");
-    std::fs::write(up.folder().join("windows.yaml"), file).unwrap();
+    std::fs::write(up.directory().join("windows.yaml"), file).unwrap();
     assert_eq!(run(&cli, "apply -f windows.yaml", 0).out, "no changes\n");
 }
 

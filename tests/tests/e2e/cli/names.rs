@@ -51,7 +51,7 @@ fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
     ] {
         assert!(exported.contains(line), "{exported}");
     }
-    let file = fixture.up.folder().join("names.yaml");
+    let file = fixture.up.directory().join("names.yaml");
     for text in [&exported, &exported.replace("Störung", DECOMPOSED)] {
         std::fs::write(&file, text).unwrap();
         let apply = ["apply", "-f", file.to_str().unwrap()];
@@ -105,7 +105,7 @@ fn apostrophes_colons_and_ampersands_are_preserved_and_quoted() {
     assert_eq!(cli.json(&["heartbeat", "show", "db-dump"])["pings"], 1);
 
     cli.ok(&["heartbeat", "add", "12:30", "--every", "25h"]);
-    let file = fixture.up.folder().join("names.yaml");
+    let file = fixture.up.directory().join("names.yaml");
     std::fs::write(&file, cli.ok(&["export"])).unwrap();
     let apply = ["apply", "-f", file.to_str().unwrap()];
     assert_eq!(cli.ok(&apply).trim(), "no changes");

@@ -18,7 +18,7 @@ fn the_key_pauses_and_resumes_and_its_absence_keeps_the_state() {
     let (cli, target) = (up.cli(), Target::start());
     let url = target.url();
     let apply_text = |text: &str| {
-        fs::write(up.folder().join("paused.yaml"), text).unwrap();
+        fs::write(up.directory().join("paused.yaml"), text).unwrap();
         cli.ok(&["apply", "-f", "paused.yaml"])
     };
     // The `control` objects are never paused. Once they are evaluated, the others would be too.

@@ -36,7 +36,7 @@ impl Newcomer {
         let (program, arguments) = words.split_first().expect("there is a command");
         let log = self
             .reader
-            .folder()
+            .directory()
             .join(format!("log-{}", self.started.len()));
         let plan = self.reader.plan(program).args(arguments);
         let plan = plan.env("VIGILMON_HTTP", format!("127.0.0.1:{}", self.http));
@@ -206,7 +206,7 @@ fn the_documented_commands_connect_agents_in_three_regions() {
     let [coordinator, tokens, agent] = section("Run agents in several regions", "sh")
         .try_into()
         .unwrap();
-    let data = newcomer.reader.folder().join("coordinator");
+    let data = newcomer.reader.directory().join("coordinator");
     let (http, grpc) = (newcomer.http, newcomer.grpc);
     let here = |text: &str| {
         text.replace(

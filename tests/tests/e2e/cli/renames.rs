@@ -75,7 +75,7 @@ fn a_removal_narrows_references_and_never_widens_them() {
         "apply -f none.yaml --prune --label team=data",
     ] {
         let up = start();
-        std::fs::write(up.folder().join("none.yaml"), "monitors: []\n").unwrap();
+        std::fs::write(up.directory().join("none.yaml"), "monitors: []\n").unwrap();
         let notes = run(&up, removal).err;
         for note in [
             "route both no longer matches ledger",
@@ -115,7 +115,7 @@ fn an_export_drops_stale_names_next_to_existing_ones() {
     let up = start();
     // Pruning all monitors of a matcher keeps their names, as every removal did in older versions.
     run(&up, "heartbeat edit dump --label team=data");
-    std::fs::write(up.folder().join("none.yaml"), "monitors: []\n").unwrap();
+    std::fs::write(up.directory().join("none.yaml"), "monitors: []\n").unwrap();
     run(&up, "apply -f none.yaml --prune --label team=data");
     run(&up, "heartbeat add dump --every 1h");
     assert_monitors(&up, "route", "both", &["ledger", "dump"]);

@@ -33,7 +33,7 @@ fn run_script(up: &Up, script: &str, log: &str) -> Process {
     let agent = programs::vigilmon("vigilmon-agent");
     let path = format!("{}:/usr/bin:/bin", agent.parent().unwrap().display());
     let plan = Plan::new("/bin/sh").env("PATH", path).args(["-c", script]);
-    plan.start(&up.folder().join(log))
+    plan.start(&up.directory().join(log))
 }
 
 fn wait_for(visitor: &Visitor, path: &str, text: &str) -> Page {

@@ -27,7 +27,7 @@ fn the_monitor_form_suggests_a_limited_number_of_parents() {
             "- {{name: m{n:03}, http: {{url: 'https://example.com'}}, depends_on: [{parents}]}}\n"
         )
     };
-    let file = up.folder().join("monitors.yaml");
+    let file = up.directory().join("monitors.yaml");
     let monitors: String = (0..210).map(monitor).collect();
     std::fs::write(&file, format!("monitors:\n{monitors}")).unwrap();
     up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
@@ -427,7 +427,7 @@ fn names_with_punctuation_can_be_saved_tested_referenced_and_exported() {
     submit("/new/route", &route);
     let step = &cli.json(&["export"])["routes"][0]["then"][0];
     assert_eq!(step["to"], json!(["#a", "#b"]));
-    std::fs::write(up.folder().join("all.yaml"), cli.ok(&["export"])).unwrap();
+    std::fs::write(up.directory().join("all.yaml"), cli.ok(&["export"])).unwrap();
     cli.ok(&["diff", "-f", "all.yaml"]);
 }
 
@@ -509,7 +509,7 @@ fn untouched_fields_keep_their_values_and_an_untouched_form_saves_nothing() {
     let url = target.url();
     let address = url.split('/').nth(2).unwrap();
     let file = AWKWARD.replace("TARGET", &url).replace("ADDRESS", address);
-    std::fs::write(up.folder().join("awkward.yaml"), file).unwrap();
+    std::fs::write(up.directory().join("awkward.yaml"), file).unwrap();
     cli.ok(&["apply", "-f", "awkward.yaml"]);
     let exported = cli.json(&["export"]);
     let editor = DashboardSession::sign_in(&up, "editor");

@@ -39,7 +39,7 @@ fn link(html: &str, marker: &str) -> String {
 }
 
 fn apply(up: &Up, monitors: &[Value]) {
-    let file = up.folder().join("monitors.yaml");
+    let file = up.directory().join("monitors.yaml");
     // The region has no agent, so its monitors keep their state.
     let content = json!({ "regions": [{ "name": "empty" }], "monitors": monitors });
     fs::write(&file, content.to_string()).unwrap();
@@ -59,8 +59,8 @@ fn monitors_are_filtered_sorted_and_marked() {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     let now = rcgen::date_time_ymd(1970, 1, 1) + since_epoch;
     let tls = |days: u32| {
-        let folder = tempfile::tempdir().unwrap();
-        let server = TlsServer::start(&authority.issue(folder.path(), |params| {
+        let directory = tempfile::tempdir().unwrap();
+        let server = TlsServer::start(&authority.issue(directory.path(), |params| {
             params.not_before = now - DAY * 80;
             params.not_after = now + DAY * days + DAY / 2;
         }));

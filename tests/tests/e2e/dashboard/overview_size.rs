@@ -40,7 +40,7 @@ fn a_page_of_failing_monitors_with_long_texts_and_seven_regions_stays_under_150_
         )
     };
     let monitors: String = (0..MONITORS).map(monitor).collect();
-    let file = up.folder().join("monitors.yaml");
+    let file = up.directory().join("monitors.yaml");
     std::fs::write(&file, format!("monitors:\n{monitors}")).unwrap();
     up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
 

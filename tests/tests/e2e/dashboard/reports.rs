@@ -130,7 +130,7 @@ fn paging_keeps_the_filters() {
     let jobs: String = (0..101)
         .map(|number| format!("  - {{name: job-{number}, every: 1h, labels: {{team: db}}}}\n"))
         .collect();
-    let file = up.folder().join("jobs.yaml");
+    let file = up.directory().join("jobs.yaml");
     std::fs::write(&file, format!("heartbeats:\n{jobs}")).unwrap();
     cli.ok(&["apply", "-f", file.to_str().unwrap()]);
     let key = cli.json(&words("heartbeat key"));

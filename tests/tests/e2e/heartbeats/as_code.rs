@@ -21,7 +21,7 @@ heartbeats:
 #[test]
 fn an_export_matches_the_applied_file_and_preserves_ping_urls() {
     let fixture = HeartbeatFixture::start();
-    let file = fixture.up.folder().join("heartbeats.yaml");
+    let file = fixture.up.directory().join("heartbeats.yaml");
     fs::write(&file, FILE).unwrap();
     let apply = ["apply", "-f", file.to_str().unwrap()];
     let planned = fixture.cli.ok(&apply);
@@ -42,7 +42,7 @@ fn an_export_matches_the_applied_file_and_preserves_ping_urls() {
 
     let exported = fixture.cli.ok(&["export"]);
     assert!(exported.contains("name: nightly_cleanup"), "{exported}");
-    let again = fixture.up.folder().join("exported.yaml");
+    let again = fixture.up.directory().join("exported.yaml");
     fs::write(&again, &exported).unwrap();
     let apply = ["apply", "-f", again.to_str().unwrap()];
     assert_eq!(fixture.cli.ok(&apply).trim(), "no changes", "{exported}");

@@ -116,17 +116,17 @@ macro_rules! pinged_at {
 pinged_at! {
     killed_before_pings_are_stored: "history-before-commit" false,
     killed_when_pings_are_stored: "history-after-commit" true,
-    killed_before_pings_are_judged: "after-pings" true,
+    killed_before_pings_are_evaluated: "after-pings" true,
 }
 
 fn acknowledged_pings_survive_a_crash_at(point: &str, is_stored: bool) {
-    let mut fixture = HeartbeatFixture::start_with(|options, folder| {
-        let armed = folder.join("armed");
+    let mut fixture = HeartbeatFixture::start_with(|options, directory| {
+        let armed = directory.join("armed");
         options.fault(&format!("{point}:0@{}", armed.display()))
     });
     let url = fixture.add("job", &["--every", "1h"]);
     ping(&format!("{url}?rid=answered"));
-    fs::write(fixture.up.folder().join("armed"), "").unwrap();
+    fs::write(fixture.up.directory().join("armed"), "").unwrap();
     let lost = background::get(&format!("{url}?rid=unanswered"));
     assert!(lost.is_none(), "the interrupted ping gets no response");
     assert!(!fixture.up.process().wait(WAIT_TIMEOUT).success());
@@ -158,14 +158,14 @@ missed_at! {
 fn a_miss_is_notified_once_despite_a_crash_at(point: &str) {
     // Long enough to ping and arm the fault first. The fault must not hit the ping's own commit.
     let every = Duration::from_secs(5);
-    let mut fixture = HeartbeatFixture::start_with(|options, folder| {
-        let armed = folder.join("armed");
+    let mut fixture = HeartbeatFixture::start_with(|options, directory| {
+        let armed = directory.join("armed");
         options.fault(&format!("{point}:0@{}", armed.display()))
     });
     let url = fixture.add("job", &["--every", "5s"]);
     ping(&url);
     let last = time(&fixture.show("job"), "last_ping_at");
-    fs::write(fixture.up.folder().join("armed"), "").unwrap();
+    fs::write(fixture.up.directory().join("armed"), "").unwrap();
     assert!(!fixture.up.process().wait(WAIT_TIMEOUT).success());
 
     fixture.up.start_again(&Options::coordinator());

@@ -38,10 +38,10 @@ fn a_failure_notifies_once_immediately_and_the_next_success_resolves_it() {
     let failed = Instant::now();
     ping(&format!("{url}/3"));
     let opened = fixture.wait_for("incident.opened", "import");
-    let took = opened.at.duration_since(failed);
+    let delay = opened.at.duration_since(failed);
     assert!(
-        took <= ALERT_WITHIN,
-        "the alert took {took:?} from the failure ping"
+        delay <= ALERT_WITHIN,
+        "the alert took {delay:?} from the failure ping"
     );
     let data = &opened.body["data"];
     assert_eq!(data["reason"]["code"], "heartbeat_failed");
@@ -75,9 +75,9 @@ fn an_overrun_notifies_while_running_and_resolves_on_completion() {
     let before = Instant::now();
     ping(&format!("{url}/start?rid=slow"));
     let opened = fixture.wait_for("incident.opened", "export");
-    let took = opened.at.duration_since(before);
-    assert!(took >= limit, "{took:?}");
-    assert!(took <= limit + ALERT_WITHIN, "{took:?}");
+    let delay = opened.at.duration_since(before);
+    assert!(delay >= limit, "{delay:?}");
+    assert!(delay <= limit + ALERT_WITHIN, "{delay:?}");
     let reason = &opened.body["data"]["reason"];
     assert_eq!(reason["code"], "heartbeat_overrun");
     assert_eq!(reason["text"], "run slow did not finish within 2s");

@@ -82,10 +82,10 @@ impl JobFixture {
         self.application.job(behavior);
         let opened = self.wait_for_webhook(times * 2 - 1);
         assert_eq!(opened.kind(), "incident.opened");
-        let took = opened.at.duration_since(broken_at);
+        let duration = opened.at.duration_since(broken_at);
         assert!(
-            took <= HEARTBEAT_INTERVAL + ALERT_WITHIN,
-            "the alert took {took:?} from the start of the failure"
+            duration <= HEARTBEAT_INTERVAL + ALERT_WITHIN,
+            "the alert took {duration:?} from the start of the failure"
         );
         self.assert_missed_payload(&opened);
         let title = format!("MISSED: {} heartbeat", self.name);

@@ -7,7 +7,7 @@ use super::HeartbeatFixture;
 #[test]
 fn a_pasted_schedule_gets_a_hint_with_the_equivalent_flags_or_keys() {
     let fixture = HeartbeatFixture::start();
-    let file = fixture.up.folder().join("heartbeats.yaml");
+    let file = fixture.up.directory().join("heartbeats.yaml");
     for (line, cause, flags, keys) in [
         (
             "15 0 * * * root /usr/local/bin/job",

@@ -167,9 +167,9 @@ impl Secrets {
         }
     }
 
-    /// Asserts that no file under `folder` contains a secret in plaintext.
-    fn assert_not_in_directory(&self, folder: &Path) {
-        for entry in fs::read_dir(folder).unwrap().flatten() {
+    /// Asserts that no file under `directory` contains a secret in plaintext.
+    fn assert_not_in_directory(&self, directory: &Path) {
+        for entry in fs::read_dir(directory).unwrap().flatten() {
             let path = entry.path();
             if path.is_dir() {
                 self.assert_not_in_directory(&path);
@@ -188,7 +188,7 @@ impl Secrets {
 /// Checks a viewer's event stream, from the oldest event.
 fn assert_events_hide_secrets(fixture: &HeartbeatFixture, viewer: &str, secrets: &Secrets) {
     for format in ["table", "json"] {
-        let out = fixture.up.folder().join(format!("watch-{format}"));
+        let out = fixture.up.directory().join(format!("watch-{format}"));
         let watch = ["watch", "--since-cursor", "oldest", "--token", viewer];
         let watch = [&watch[..], &["-o", format]].concat();
         let watch = fixture.cli.start(&watch, &out);

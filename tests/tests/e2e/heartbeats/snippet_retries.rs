@@ -35,7 +35,7 @@ fn a_job_gets_its_pings_through_a_restart_and_prints_no_url() {
         ("python", &["requests_job.py"]),
     ];
     let start = |(index, (program, arguments)): (usize, (&str, &[&str]))| {
-        let log = snippets.reader.folder().join(format!("log-{index}"));
+        let log = snippets.reader.directory().join(format!("log-{index}"));
         snippets.reader.plan(program).args(arguments).start(&log)
     };
     let jobs: Vec<Process> = jobs.into_iter().enumerate().map(start).collect();

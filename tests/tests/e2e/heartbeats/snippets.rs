@@ -163,7 +163,7 @@ fn the_systemd_units_are_valid_and_report_the_exit_status() {
         snippets.reader.write(name, text);
     }
     for (name, _) in &units {
-        let path = snippets.reader.folder().join(name);
+        let path = snippets.reader.directory().join(name);
         let done = Command::new(vigilmon_tests::programs::system("systemd-analyze"))
             .arg("verify")
             .arg(&path)
@@ -429,8 +429,8 @@ fn the_rust_snippet_pings_on_success_and_failure() {
     ] {
         let file = format!("{name}.rs");
         snippets.reader.write(&file, &text);
-        crates.compile(snippets.reader.folder(), &file);
-        let program = snippets.reader.folder().join(name);
+        crates.compile(snippets.reader.directory(), &file);
+        let program = snippets.reader.directory().join(name);
         let done = Command::new(program).output().unwrap();
         assert_eq!(done.status.code(), Some(code), "{done:?}");
         snippets.assert_signals(&expected);
@@ -459,17 +459,17 @@ impl Crates {
 
     /// Compiles a program as `cargo run` of a new package would.
     #[track_caller]
-    fn compile(&self, folder: &Path, file: &str) {
+    fn compile(&self, directory: &Path, file: &str) {
         let mut compiler = Command::new("rustc");
         compiler
-            .current_dir(folder)
+            .current_dir(directory)
             .args(["--edition", "2024", file]);
         for (name, path) in &self.0 {
             compiler.args(["--extern", &format!("{name}={path}")]);
-            let directory = Path::new(path).parent().unwrap();
+            let parent = Path::new(path).parent().unwrap();
             compiler
                 .arg("-L")
-                .arg(format!("dependency={}", directory.display()));
+                .arg(format!("dependency={}", parent.display()));
         }
         let done = compiler.output().unwrap();
         let stderr = String::from_utf8_lossy(&done.stderr);

@@ -22,7 +22,7 @@ fn run(fixture: &HeartbeatFixture, cli: &Cli, command: &str, tokens: &[(&str, &s
         json!({ "name": name, "every": every, "token": token, "labels": { "set": "a" } })
     };
     let file = json!({ "heartbeats": tokens.iter().map(entry).collect::<Vec<_>>() });
-    fs::write(fixture.up.folder().join("jobs.json"), file.to_string()).unwrap();
+    fs::write(fixture.up.directory().join("jobs.json"), file.to_string()).unwrap();
     let done = cli.run(&words(&format!("{command} -f jobs.json")));
     for (_, token) in tokens.iter().filter(|(_, token)| *token != "keep") {
         assert!(

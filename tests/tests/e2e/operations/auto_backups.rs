@@ -85,7 +85,7 @@ fn a_copy_of_the_daily_backups_restores_an_installation_after_a_new_one_was_copi
     assert_eq!(wait_for_finding(&up, "to another host")["level"], "ok");
 
     up.process().kill();
-    let copy = up.folder().join("copy");
+    let copy = up.directory().join("copy");
     fs::rename(up.data().join("auto-backups"), &copy).unwrap();
     fs::remove_dir_all(up.data()).unwrap();
     let mut files = fs::read_dir(&copy).unwrap().map(|it| it.unwrap().path());
@@ -179,7 +179,7 @@ fn a_daily_backup_is_skipped_or_fails_visibly_until_it_succeeds() {
             .contains("The last daily backup failed")
     };
     let key = failing.data().join("secret.key");
-    let moved = failing.folder().join("secret.key");
+    let moved = failing.directory().join("secret.key");
     fs::rename(&key, &moved).unwrap();
     assert_eq!(
         wait_for_finding(&failing, "secret.key is missing")["level"],

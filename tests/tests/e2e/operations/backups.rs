@@ -57,8 +57,8 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
     fixture.cli.ok(&["route", "add", "all", "--to", HOOK]);
     site.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("backup");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("backup");
     fixture.cli.ok(&[
         "objective",
         "add",
@@ -139,19 +139,19 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
     up.cli()
         .ok(&["monitor", "add", "site", "--http", "http://127.0.0.1:9/"]);
     let other = Up::start(&Options::new().args(&["--regions", "us-east"]));
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("backup");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("backup");
     up.cli().ok(&["backup", file.to_str().unwrap()]);
     let stdout = up.cli().run(&["backup", "-"]);
     assert!(stdout.out.starts_with("vigilmon backup 1\n"), "{stdout:#?}");
     let whole = fs::read(&file).unwrap();
-    let data = folder.path().join("data");
+    let data = directory.path().join("data");
     let assert_rejected = |file: &Path, keys: Option<&Path>, cause: &str| {
         let (code, stderr) = restore(file, &data, keys);
         assert!(code == 1 && stderr.contains(cause), "{stderr}");
         assert!(!data.exists(), "nothing was written");
     };
-    let damaged = folder.path().join("damaged");
+    let damaged = directory.path().join("damaged");
     fs::write(&damaged, &whole[..whole.len() - 40]).unwrap();
     let (own, foreign) = (up.data(), other.data());
     assert_rejected(&damaged, Some(&own), "is corrupt");
@@ -159,15 +159,15 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
     flipped[whole.len() / 2] ^= 1;
     fs::write(&damaged, &flipped).unwrap();
     assert_rejected(&damaged, Some(&own), "checksum mismatch");
-    assert_rejected(&file, Some(folder.path()), "secret.key does not exist");
+    assert_rejected(&file, Some(directory.path()), "secret.key does not exist");
     assert_rejected(&file, None, "use --keys to specify");
     assert_rejected(
         &file,
         Some(&foreign),
         "the secret.key that was in use at backup time",
     );
-    fs::copy(own.join("secret.key"), folder.path().join("secret.key")).unwrap();
-    let beside = folder.path().join("beside");
+    fs::copy(own.join("secret.key"), directory.path().join("secret.key")).unwrap();
+    let beside = directory.path().join("beside");
     let (code, stderr) = restore(&file, &beside, None);
     assert_eq!(code, 0, "{stderr}");
     assert!(beside.join("secret.key").exists());
@@ -181,8 +181,8 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
 #[test]
 fn a_restore_without_the_agents_file_keeps_the_built_in_regions_that_have_no_remote_agent() {
     let up = Up::start(&Options::new().args(&["--regions", "attic,cellar"]));
-    let (file, key) = (up.folder().join("backup"), "secret.key");
-    fs::copy(up.data().join(key), up.folder().join(key)).unwrap();
+    let (file, key) = (up.directory().join("backup"), "secret.key");
+    fs::copy(up.data().join(key), up.directory().join(key)).unwrap();
     for (remote, expected) in [
         ("paris", "attic, cellar"),
         ("cellar", "attic"),
@@ -190,7 +190,7 @@ fn a_restore_without_the_agents_file_keeps_the_built_in_regions_that_have_no_rem
     ] {
         up.cli().ok(&["agent", "token", "add", "--region", remote]);
         up.cli().ok(&["backup", file.to_str().unwrap()]);
-        let (_, stderr) = restore(&file, &up.folder().join(remote), None);
+        let (_, stderr) = restore(&file, &up.directory().join(remote), None);
         assert!(
             stderr.contains(&format!("these regions: {expected}\n")),
             "{stderr}"
@@ -266,21 +266,21 @@ fn doctor_reports_problems_and_sets_the_exit_code() {
             .contains("agent token add --region eu-north")
     );
 
-    let folder = tempfile::tempdir().unwrap();
-    let nowhere = run_without_context(folder.path(), &["doctor"]);
+    let directory = tempfile::tempdir().unwrap();
+    let nowhere = run_without_context(directory.path(), &["doctor"]);
     assert_eq!(nowhere.code, 1, "{nowhere:#?}");
     assert!(nowhere.out.starts_with("fail  context "), "{nowhere:#?}");
 }
 
 #[test]
 fn completions_and_man_pages_are_valid() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let run = |words: &[&str]| {
-        let done = run_without_context(folder.path(), words);
+        let done = run_without_context(directory.path(), words);
         assert_eq!(done.code, 0, "{done:#?}");
         done.out
     };
-    let script = folder.path().join("completion.bash");
+    let script = directory.path().join("completion.bash");
     fs::write(&script, run(&["completion", "bash"])).unwrap();
     let read = Command::new("bash")
         .arg("-n")
@@ -291,7 +291,7 @@ fn completions_and_man_pages_are_valid() {
     assert!(run(&["completion", "zsh"]).starts_with("#compdef vigilmon"));
     assert!(run(&["completion", "fish"]).contains("complete -c vigilmon"));
 
-    let pages = folder.path().join("man");
+    let pages = directory.path().join("man");
     run(&["man", pages.to_str().unwrap()]);
     let mut count = 0;
     for page in fs::read_dir(&pages).unwrap() {

@@ -18,7 +18,7 @@ fn a_full_log_pipe_stops_neither_alerts_nor_the_shutdown() {
     let target = Target::start();
     fixture.add_monitor("api", &target.url(), &[]);
 
-    let path = fixture.up.folder().join("log.pipe");
+    let path = fixture.up.directory().join("log.pipe");
     let mut pipe = File::options().write(true).open(path).unwrap();
     rustix::io::ioctl_fionbio(&pipe, true).unwrap();
     // Single bytes leave no room for a short line.

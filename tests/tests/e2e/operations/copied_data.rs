@@ -18,7 +18,7 @@ fn start() -> Fixture {
 fn copy_data(fixture: &mut Fixture) {
     let up = &mut fixture.up;
     up.stop();
-    let paths = [up.data(), up.folder().join("copy")];
+    let paths = [up.data(), up.directory().join("copy")];
     let copied = Command::new("cp").arg("-a").args(paths).status();
     assert!(copied.unwrap().success());
     up.start_again(&Options::new().embedded());
@@ -28,7 +28,7 @@ fn restore_copy(fixture: &mut Fixture) {
     let up = &mut fixture.up;
     up.stop();
     fs::remove_dir_all(up.data()).unwrap();
-    fs::rename(up.folder().join("copy"), up.data()).unwrap();
+    fs::rename(up.directory().join("copy"), up.data()).unwrap();
     up.start_again(&Options::new().embedded());
 }
 

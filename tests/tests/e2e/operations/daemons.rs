@@ -20,7 +20,7 @@ use crate::fixture::{HOOK, WAIT_TIMEOUT};
 
 const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
 
-fn folder() -> TempDir {
+fn directory() -> TempDir {
     TempDir::with_prefix("vigilmon-daemons-").unwrap()
 }
 
@@ -117,8 +117,8 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
 
 #[test]
 fn all_config_file_errors_are_reported_with_their_lines_before_startup() {
-    let folder = folder();
-    let file = folder.path().join("wrong.toml");
+    let directory = directory();
+    let file = directory.path().join("wrong.toml");
     let config = file.to_str().unwrap();
     fs::write(
         &file,
@@ -170,20 +170,20 @@ fn all_config_file_errors_are_reported_with_their_lines_before_startup() {
     );
     assert_eq!((code, stderr.as_str()), (Some(0), ""));
     assert!(
-        !folder.path().join("made").exists(),
+        !directory.path().join("made").exists(),
         "checking the configuration creates no directory"
     );
 }
 
 /// Writes a self-signed certificate and its key to `cert.pem` and `key.pem`.
-fn write_certificate(folder: &Path, name: &str) -> reqwest::Certificate {
+fn write_certificate(directory: &Path, name: &str) -> reqwest::Certificate {
     let generated = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
     fs::write(
-        folder.join("key.pem"),
+        directory.join("key.pem"),
         generated.signing_key.serialize_pem(),
     )
     .unwrap();
-    fs::write(folder.join("cert.pem"), generated.cert.pem()).unwrap();
+    fs::write(directory.join("cert.pem"), generated.cert.pem()).unwrap();
     reqwest::Certificate::from_pem(generated.cert.pem().as_bytes()).unwrap()
 }
 
@@ -207,9 +207,9 @@ fn coordinator(file: &Path) -> Process {
 
 #[test]
 fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
-    let folder = folder();
+    let directory = directory();
     let (http, grpc) = (ports::free(), ports::free());
-    let file = folder.path().join("coordinator.toml");
+    let file = directory.path().join("coordinator.toml");
     let settings = |filter: &str| {
         let tls = "tls_cert_file = \"cert.pem\"\ntls_key_file = \"key.pem\"\n";
         format!(
@@ -218,7 +218,7 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
         )
     };
     let name = "mon.example.org";
-    let first = write_certificate(folder.path(), name);
+    let first = write_certificate(directory.path(), name);
     fs::write(&file, settings("info")).unwrap();
     let mut process = coordinator(&file);
     wait::until_true("pages are served over TLS", WAIT_TIMEOUT, || {
@@ -229,7 +229,7 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
         serves_certificate(grpc, name, &first),
         "the gRPC port serves the same certificate"
     );
-    let internal_ca = fs::read(folder.path().join("data/ca.pem")).unwrap();
+    let internal_ca = fs::read(directory.path().join("data/ca.pem")).unwrap();
     let internal_ca = reqwest::Certificate::from_pem(&internal_ca).unwrap();
     assert!(
         serves_certificate(grpc, "localhost", &internal_ca),
@@ -241,7 +241,7 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
         Some(0)
     );
 
-    let second = write_certificate(folder.path(), name);
+    let second = write_certificate(directory.path(), name);
     fs::write(&file, settings("warn")).unwrap();
     process.signal(Signal::HUP);
     wait::until_true("the new certificate is served", WAIT_TIMEOUT, || {
@@ -251,7 +251,7 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
     // The reloaded filter suppresses this `info` message.
     assert!(!process.log().contains("reloaded"), "{}", process.log());
 
-    fs::write(folder.path().join("cert.pem"), "no certificate").unwrap();
+    fs::write(directory.path().join("cert.pem"), "no certificate").unwrap();
     process.signal(Signal::HUP);
     let reload_error = "reload failed, keeping the current settings";
     wait::until_true("the invalid file is rejected", WAIT_TIMEOUT, || {
@@ -273,30 +273,30 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
 
 #[test]
 fn expiring_certificates_of_both_ports_are_reported_until_they_are_reloaded() {
-    let (folder, authority) = (folder(), Authority::new());
+    let (directory, authority) = (directory(), Authority::new());
     let issue = |days_left: i64, lifetime: i64| {
         // The file system provides the current time.
-        let now = folder.path().metadata().unwrap().mtime();
+        let now = directory.path().metadata().unwrap().mtime();
         let in_days = |days: i64| {
             rcgen::date_time_ymd(1970, 1, 1)
                 + Duration::from_secs((now + days * 86_400).unsigned_abs())
         };
-        authority.issue(folder.path(), |it| {
+        authority.issue(directory.path(), |it| {
             (it.not_before, it.not_after) = (in_days(days_left - lifetime), in_days(days_left));
         });
     };
     issue(13, 90);
-    let file = folder.path().join("coordinator.toml");
+    let file = directory.path().join("coordinator.toml");
     let listener = "listen = '127.0.0.1:0'\ntls_cert_file = 'cert.pem'\ntls_key_file = 'key.pem'";
     fs::write(&file, format!("[http]\n{listener}\n[grpc]\n{listener}\n")).unwrap();
     let process = Plan::new(programs::vigilmon("vigilmon-coordinator"))
         .args([Path::new("--config"), &file])
-        .folder(folder.path())
+        .directory(directory.path())
         .start(&file.with_extension("log"));
     let wait_for = |findings: &[&str]| {
         wait::until_true_slow("doctor has the expected findings", WAIT_TIMEOUT, || {
             let doctor = run_without_context(
-                folder.path(),
+                directory.path(),
                 &[
                     "doctor",
                     "--context",
@@ -336,9 +336,9 @@ fn an_agent_reports_its_status_and_reloads_its_token_on_sighup() {
             "data_dir = \"data\"\n[http]\nlisten = \"127.0.0.1:{http}\"\n[grpc]\nlisten = \"127.0.0.1:{grpc}\"\n"
         )
     });
-    let folder = folder();
+    let directory = directory();
     let metrics = ports::free();
-    let (token, authority) = (folder.path().join("token"), up.data().join("ca.pem"));
+    let (token, authority) = (directory.path().join("token"), up.data().join("ca.pem"));
     fs::write(&token, "vta_unknown").unwrap();
     let coordinator = format!("https://{}", up.grpc());
     let plan = Plan::new(programs::vigilmon("vigilmon-agent"))
@@ -355,7 +355,7 @@ fn an_agent_reports_its_status_and_reloads_its_token_on_sighup() {
         .env("VIGILMON_METRICS", format!("127.0.0.1:{metrics}"));
     let health = || plan.command().arg("--health").status().unwrap().code();
     assert_eq!(health(), Some(1), "the health check fails before startup");
-    let mut process = plan.start(&folder.path().join("log"));
+    let mut process = plan.start(&directory.path().join("log"));
     let status = |path: &str| {
         background::get(&format!("http://127.0.0.1:{metrics}{path}"))
             .map(|response| response.status)

@@ -23,19 +23,22 @@ const SMALL_DISK_BYTES: u64 = 256 << 20;
 fn a_port_in_use_is_reported() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for flag in ["--http", "--grpc"] {
         let options = Options::new().args(&[flag, &address]);
-        assert_exits_with_error(launch_in(folder.path(), &options), &[&address]);
+        assert_exits_with_error(launch_in(directory.path(), &options), &[&address]);
     }
 }
 
 #[test]
 fn a_data_path_that_is_not_a_directory_is_rejected() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("data");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("data");
     fs::write(&file, "a letter").unwrap();
-    assert_exits_with_error(launch_in(folder.path(), &Options::new()), &[&text(&file)]);
+    assert_exits_with_error(
+        launch_in(directory.path(), &Options::new()),
+        &[&text(&file)],
+    );
     assert_eq!(fs::read_to_string(&file).unwrap(), "a letter");
 }
 
@@ -43,19 +46,22 @@ fn a_data_path_that_is_not_a_directory_is_rejected() {
 fn a_data_directory_that_cannot_be_created_is_reported() {
     // Not even root can create directories in `/sys`.
     let options = Options::new().args(&["--data", "/sys/vigilmon-data"]);
-    let folder = tempfile::tempdir().unwrap();
-    assert_exits_with_error(launch_in(folder.path(), &options), &["/sys/vigilmon-data"]);
+    let directory = tempfile::tempdir().unwrap();
+    assert_exits_with_error(
+        launch_in(directory.path(), &options),
+        &["/sys/vigilmon-data"],
+    );
 }
 
 #[test]
 fn a_full_disk_stops_the_coordinator_with_a_clear_error_and_loses_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let mounted = folder.path().join("data");
+    let directory = tempfile::tempdir().unwrap();
+    let mounted = directory.path().join("data");
     fs::create_dir(&mounted).unwrap();
-    let log = folder.path().join("disk");
+    let log = directory.path().join("disk");
     let disk = SmallDisk::mount(&mounted, SMALL_DISK_BYTES, &log);
     let options = Options::new().within(&disk.enter());
-    let mut up = Up::start_in(folder, &options);
+    let mut up = Up::start_in(directory, &options);
     let cli = up.cli().within(&disk.enter());
     let target = Target::start();
     cli.ok(&[
@@ -93,9 +99,9 @@ fn a_full_disk_stops_the_coordinator_with_a_clear_error_and_loses_nothing() {
 #[test]
 fn a_second_coordinator_on_the_same_directory_is_rejected() {
     let mut up = Up::start(&Options::new());
-    let folder = up.data();
-    let second = launch_in(folder.parent().unwrap(), &Options::new());
-    assert_exits_with_error(second, &[&text(&folder)]);
+    let directory = up.data();
+    let second = launch_in(directory.parent().unwrap(), &Options::new());
+    assert_exits_with_error(second, &[&text(&directory)]);
     up.process().must_run();
     up.wait_until_ready();
 }
@@ -124,10 +130,10 @@ fn a_damaged_store_aborts_startup_and_is_not_modified() {
     }
     fs::write(&database, &damaged).unwrap();
 
-    let folder = up.data();
+    let directory = up.data();
     assert_exits_with_error(
-        launch_in(folder.parent().unwrap(), &Options::new()),
-        &[&text(&folder)],
+        launch_in(directory.parent().unwrap(), &Options::new()),
+        &[&text(&directory)],
     );
     assert_eq!(
         fs::read(&database).unwrap(),
@@ -180,7 +186,7 @@ fn a_missing_ca_is_replaced_only_on_request() {
         fs::remove_file(data.join(name)).unwrap();
         let key = text(&data.join("ca.key"));
         let expected = [key.as_str(), "delete server.pem"];
-        assert_exits_with_error(launch_in(up.folder(), &Options::new()), &expected);
+        assert_exits_with_error(launch_in(up.directory(), &Options::new()), &expected);
         assert!(!data.join("ca.key").exists());
     }
 
@@ -208,7 +214,7 @@ fn monitoring_continues_after_the_history_is_lost() {
     up.stop();
     fs::remove_dir_all(up.data().join("history")).unwrap();
     let flag = "--allow-missing-history";
-    assert_exits_with_error(launch_in(up.folder(), &Options::new()), &[flag]);
+    assert_exits_with_error(launch_in(up.directory(), &Options::new()), &[flag]);
 
     target.behave(Behaviour::status(503));
     up.start_again(&Options::new().args(&[flag]));
@@ -253,7 +259,7 @@ fn monitoring_continues_after_recovering_a_state_that_is_older_than_the_history(
     up.stop();
     fs::write(&database, older).unwrap();
     assert_exits_with_error(
-        launch_in(up.folder(), &Options::new()),
+        launch_in(up.directory(), &Options::new()),
         &["is incomplete", "--recover"],
     );
 
@@ -322,18 +328,18 @@ fn text(path: &Path) -> String {
     path.to_str().expect("our paths are UTF-8").to_owned()
 }
 
-/// Searches `folder` recursively for a file with this name.
+/// Searches `directory` recursively for a file with this name.
 #[track_caller]
-fn find(folder: &Path, name: &str) -> std::path::PathBuf {
-    let mut folders = vec![folder.to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).unwrap().flatten() {
+fn find(directory: &Path, name: &str) -> std::path::PathBuf {
+    let mut directories = vec![directory.to_owned()];
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(directory).unwrap().flatten() {
             if entry.path().is_dir() {
-                folders.push(entry.path());
+                directories.push(entry.path());
             } else if entry.file_name() == name {
                 return entry.path();
             }
         }
     }
-    panic!("no file {name} below {}", folder.display());
+    panic!("no file {name} below {}", directory.display());
 }

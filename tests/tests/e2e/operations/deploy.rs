@@ -29,7 +29,7 @@ fn program(name: &str) -> PathBuf {
     programs::vigilmon(name)
 }
 
-fn folder() -> TempDir {
+fn directory() -> TempDir {
     TempDir::with_prefix("vigilmon-deploy-").unwrap()
 }
 
@@ -68,11 +68,11 @@ fn uncomment_settings(example: &str) -> String {
 
 #[test]
 fn sample_config_files_are_valid_as_shipped_and_uncommented() {
-    let folder = folder();
+    let directory = directory();
     let certificate = rcgen::generate_simple_self_signed(["mon.example.org".to_owned()]).unwrap();
-    let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
-    fs::create_dir(folder.path().join("tls")).unwrap();
-    fs::create_dir(folder.path().join("scripts")).unwrap();
+    let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
+    fs::create_dir(directory.path().join("tls")).unwrap();
+    fs::create_dir(directory.path().join("scripts")).unwrap();
     write("tls/cert.pem", &certificate.cert.pem());
     write("tls/key.pem", &certificate.signing_key.serialize_pem());
     write("smtp.url", "smtps://user:password@mail.example.org\n");
@@ -96,14 +96,14 @@ fn sample_config_files_are_valid_as_shipped_and_uncommented() {
         assert_ne!(example, full);
         for text in [example, full] {
             write("settings.toml", &text);
-            assert_valid_config(name, &folder.path().join("settings.toml"));
+            assert_valid_config(name, &directory.path().join("settings.toml"));
         }
     }
 }
 
 #[test]
 fn systemd_accepts_the_units_and_rates_them_as_hardened() {
-    let folder = folder();
+    let directory = directory();
     for name in ["vigilmon-coordinator", "vigilmon-agent"] {
         let unit = read(&format!("deploy/systemd/{name}.service"));
         let installed = format!("/usr/local/bin/{name}");
@@ -112,7 +112,7 @@ fn systemd_accepts_the_units_and_rates_them_as_hardened() {
             "{unit}"
         );
         let built = unit.replace(&installed, program(name).to_str().unwrap());
-        let file = folder.path().join(format!("{name}.service"));
+        let file = directory.path().join(format!("{name}.service"));
         fs::write(&file, built).unwrap();
         let verified = Command::new(vigilmon_tests::programs::system("systemd-analyze"))
             .arg("verify")

@@ -163,7 +163,7 @@ fn heartbeats_that_miss_their_first_ping_are_listed() {
 
     let heartbeat = |n| json!({ "name": format!("job-{n}"), "every": "1s" });
     let file = json!({ "heartbeats": Vec::from_iter((0..199).map(heartbeat)) });
-    fs::write(up.folder().join("jobs.yaml"), file.to_string()).unwrap();
+    fs::write(up.directory().join("jobs.yaml"), file.to_string()).unwrap();
     ok(&cli, "apply -f jobs.yaml");
     wait::until_true_slow("the list is limited", WAIT_TIMEOUT, || {
         warnings(&cli, "heartbeats")
@@ -177,7 +177,7 @@ fn agents_that_are_inconclusive_or_disagree_are_listed_once() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
     let start = |region, name: &str, script: Option<&str>| {
-        let directory = up.folder().join(name);
+        let directory = up.directory().join(name);
         fs::create_dir(&directory).unwrap();
         if let Some(script) = script {
             let file = directory.join("probe");

@@ -60,7 +60,7 @@ fn with_host_only_zone(command: &str) -> Up {
 #[track_caller]
 fn assert_export_keeps_the_zone(up: &Up) {
     let cli = up.cli();
-    let (file, export) = (up.folder().join("all.yaml"), cli.ok(&["export"]));
+    let (file, export) = (up.directory().join("all.yaml"), cli.ok(&["export"]));
     assert!(export.contains("tz: Office"), "{export}");
     fs::write(&file, export).unwrap();
     let applied = cli.ok(&["apply", "-f", file.to_str().unwrap()]);

@@ -22,7 +22,7 @@ fn backed_up(command: &str) -> (Up, PathBuf) {
     let up = Up::start(&options());
     ok(&up.cli(), command);
     ok(&up.cli(), "backup vigilmon.backup");
-    let file = up.folder().join("vigilmon.backup");
+    let file = up.directory().join("vigilmon.backup");
     (up, file)
 }
 
@@ -31,7 +31,7 @@ fn a_restore_rejects_a_key_that_decrypts_no_secret() {
     let other = Up::start(&options());
     for command in [CHANNEL, MONITOR, "heartbeat add job --every 1h"] {
         let (up, file) = backed_up(command);
-        let data = up.folder().join("restored");
+        let data = up.directory().join("restored");
         let (code, stderr) = restore(&file, &data, Some(&other.data()));
         let key = other.data().join("secret.key");
         assert!(
@@ -48,7 +48,7 @@ fn a_start_that_fails_without_its_key_creates_no_new_one() {
     up.stop();
     let key = up.data().join("secret.key");
     fs::remove_file(&key).unwrap();
-    let mut process = launch_in(up.folder(), &options());
+    let mut process = launch_in(up.directory(), &options());
     assert!(!process.wait(WAIT_TIMEOUT).success());
     let log = process.log();
     assert!(
@@ -80,10 +80,10 @@ fn a_restore_warns_about_exposed_missing_and_corrupt_key_files() {
         ("ca.pem", "ca.key is missing"),
         ("ca.key", "secret.key in"),
     ] {
-        let copy = up.folder().join(name);
+        let copy = up.directory().join(name);
         fs::copy(up.data().join(name), &copy).unwrap();
         fs::set_permissions(copy, fs::Permissions::from_mode(0o644)).unwrap();
-        let data = up.folder().join(format!("with-{name}"));
+        let data = up.directory().join(format!("with-{name}"));
         let (code, stderr) = restore(&file, &data, None);
         let last = stderr.lines().last().unwrap();
         assert!(
@@ -93,12 +93,12 @@ fn a_restore_warns_about_exposed_missing_and_corrupt_key_files() {
         let restored = fs::metadata(data.join(name)).unwrap();
         assert_eq!(restored.permissions().mode() & 0o777, 0o600);
     }
-    fs::write(up.folder().join("ca.key"), "truncated").unwrap();
-    let (code, stderr) = restore(&file, &up.folder().join("corrupt"), None);
+    fs::write(up.directory().join("ca.key"), "truncated").unwrap();
+    let (code, stderr) = restore(&file, &up.directory().join("corrupt"), None);
     assert!(
         code == 0 && stderr.contains("ca.key is corrupt"),
         "{stderr}"
     );
-    let (code, stderr) = restore(up.folder(), &up.folder().join("none"), None);
+    let (code, stderr) = restore(up.directory(), &up.directory().join("none"), None);
     assert!(code == 1 && stderr.contains("is a directory"), "{stderr}");
 }

@@ -185,12 +185,12 @@ fn the_documented_commands_connect_an_agent_without_any_api_call() {
     let blocks = docs::blocks("operations/deployment.md", "sh");
     let init = blocks.iter().find(|block| block.contains(" init "));
     reader.types(&init.unwrap().replace(ADDRESS, &grpc));
-    let keys = reader.folder().join("keys");
+    let keys = reader.directory().join("keys");
     let mut up = Up::start(&provisioned(Options::coordinator(), &keys).args(&["--grpc", &grpc]));
     let mut agent = Plan::new(programs::vigilmon("vigilmon-agent"))
         .env("VIGILMON_AGENT_TOKEN_FILE", keys.join("eu.token"))
         .env("VIGILMON_NAME", "eu-1")
-        .start(&reader.folder().join("agent.log"));
+        .start(&reader.directory().join("agent.log"));
 
     let cli = as_admin(&up, &keys);
     wait::until_true_slow("the agent connects", WAIT_TIMEOUT, || {
@@ -245,11 +245,15 @@ fn an_invalid_file_does_not_disturb_a_running_coordinator() {
     let error = "cannot provision a token";
     wait::until_true(error, WAIT_TIMEOUT, || up.process().log().contains(error));
 
-    let mut command = init_command(up.folder(), "eu", ADDRESS);
+    let mut command = init_command(up.directory(), "eu", ADDRESS);
     let output = command.arg("--keys").arg(up.data()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    assert!(!up.folder().join("ca.key").exists());
-    fs::rename(up.folder().join("eu.token"), tokens.path().join("eu.token")).unwrap();
+    assert!(!up.directory().join("ca.key").exists());
+    fs::rename(
+        up.directory().join("eu.token"),
+        tokens.path().join("eu.token"),
+    )
+    .unwrap();
     up.process().signal(Signal::HUP);
     wait::until_true(
         "the token is added and the reload succeeds",
@@ -293,7 +297,7 @@ fn all_invalid_token_files_are_reported_before_startup() {
         let plan = coordinator()
             .args(["--config", "settings.toml"])
             .args(arguments);
-        let output = plan.folder(root.path()).command().output().unwrap();
+        let output = plan.directory(root.path()).command().output().unwrap();
         assert_eq!(output.status.code(), Some(2), "{output:?}");
         text(&output.stderr)
     };
@@ -377,7 +381,7 @@ fn a_token_in_the_wrong_place_is_rejected_without_being_shown() {
         ] {
             let plan = Plan::new(programs::vigilmon(program))
                 .args(arguments.replace("TOKEN", token).split('|'));
-            let output = plan.folder(directory.path()).command().output().unwrap();
+            let output = plan.directory(directory.path()).command().output().unwrap();
             let shown = text(&[output.stdout, output.stderr].concat());
             assert!(!output.status.success(), "{arguments}: {shown}");
             assert_no_secret(&shown);

@@ -24,7 +24,7 @@ macro_rules! killed_at {
 killed_at! {
     killed_before_results_are_stored: "history-before-commit" [0, 2],
     killed_when_results_are_stored: "history-after-commit" [0, 2],
-    killed_between_storing_and_judging: "after-history" [0, 2],
+    killed_between_storing_and_evaluating: "after-history" [0, 2],
     killed_before_the_incident_is_committed: "before-commit" [0],
     killed_before_the_state_is_written: "state-before-commit" [0, 2],
     killed_when_the_state_is_written: "state-after-commit" [0, 2],
@@ -100,14 +100,14 @@ fn an_incidents_explanation_is_unchanged_by_a_restart_and_an_edit() {
 
 fn the_alert_arrives_once_despite_a_crash_at(point: &str, passages: &[u32]) {
     for passages in passages {
-        let fixture = &mut Fixture::with_email_and(|options, folder| {
-            let armed = folder.join("armed");
+        let fixture = &mut Fixture::with_email_and(|options, directory| {
+            let armed = directory.join("armed");
             options.fault(&format!("{point}:{passages}@{}", armed.display()))
         });
         let target = Target::start();
         fixture.add_monitor("site", &target.url(), &[]);
 
-        let armed = fixture.up.folder().join("armed");
+        let armed = fixture.up.directory().join("armed");
         // Send points are reached only after the failure, so arm them first. All other points are
         // reached continuously.
         let is_send_point = point.ends_with("-send");

@@ -46,8 +46,8 @@ fn the_incidents_that_do_not_alert_again_are_listed_and_can_be_made_to_alert() {
         ["shop", "nightly", "known"].map(|it| fixture.wait_for("incident.opened", it));
     ok(cli, &format!("incident ack {}", known.incident()));
     let (file, old) = (
-        fixture.up.folder().join("backup"),
-        fixture.up.folder().join("old"),
+        fixture.up.directory().join("backup"),
+        fixture.up.directory().join("old"),
     );
     back_up(&fixture.up, &file);
 
@@ -103,7 +103,7 @@ fn a_muted_monitor_is_listed_and_can_be_made_to_alert() {
         &fixture.cli,
         &format!("incident resolve {} --force", dismissed.incident()),
     );
-    let [file, old] = ["backup", "old"].map(|it| fixture.up.folder().join(it));
+    let [file, old] = ["backup", "old"].map(|it| fixture.up.directory().join(it));
     back_up(&fixture.up, &file);
     fixture.up.stop();
     fs::rename(fixture.up.data(), &old).unwrap();
@@ -124,7 +124,7 @@ fn a_muted_monitor_is_listed_and_can_be_made_to_alert() {
 #[test]
 fn backups_are_ordered_by_their_own_dates_and_none_is_chosen() {
     let up = Up::start(&Options::coordinator().embedded());
-    let (copy, data) = (up.folder().join("copy"), up.folder().join("restored"));
+    let (copy, data) = (up.directory().join("copy"), up.directory().join("restored"));
     fs::create_dir(&copy).unwrap();
     let (code, stderr) = restore(&copy, &data, None);
     assert!(code == 1 && stderr.contains("without backups"), "{stderr}");
@@ -179,7 +179,10 @@ fn backups_are_ordered_by_their_own_dates_and_none_is_chosen() {
 fn a_directory_with_backups_but_no_stores_is_rejected_with_the_advice_to_restore() {
     const ADVICE: &str = "move auto-backups out of it, and then restore";
     let up = Up::start(&Options::coordinator().embedded());
-    let (data, file) = (up.folder().join("recovered"), up.folder().join("backup"));
+    let (data, file) = (
+        up.directory().join("recovered"),
+        up.directory().join("backup"),
+    );
     back_up(&up, &file);
     fs::create_dir_all(data.join("auto-backups")).unwrap();
     fs::write(data.join("agents.toml"), "").unwrap();

@@ -121,9 +121,9 @@ fn assert_no_canary(what: &str, text: &str) {
     assert!(!text.contains(CANARY), "{what} shows a secret: {text}");
 }
 
-/// Asserts that no file under `folder` contains `secret` in plaintext.
-pub(crate) fn assert_no_secret_in_directory(folder: &Path, secret: &str) {
-    for entry in fs::read_dir(folder).unwrap().flatten() {
+/// Asserts that no file under `directory` contains `secret` in plaintext.
+pub(crate) fn assert_no_secret_in_directory(directory: &Path, secret: &str) {
+    for entry in fs::read_dir(directory).unwrap().flatten() {
         let path = entry.path();
         if path.is_dir() {
             assert_no_secret_in_directory(&path, secret);

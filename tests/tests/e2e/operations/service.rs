@@ -50,15 +50,15 @@ impl Manager {
     }
 }
 
-fn start_as_service(program: &str, folder: &Path, arguments: &[&str]) -> (Process, Manager) {
-    let socket = folder.join("notify");
+fn start_as_service(program: &str, directory: &Path, arguments: &[&str]) -> (Process, Manager) {
+    let socket = directory.join("notify");
     let manager = Manager::listen(&socket);
     let process = Plan::new(programs::vigilmon(program))
         .args(arguments)
         .env("NOTIFY_SOCKET", &socket)
         .env("WATCHDOG_USEC", WATCHDOG.as_micros().to_string())
-        .folder(folder)
-        .start(&folder.join("log"));
+        .directory(directory)
+        .start(&directory.join("log"));
     // Startup may take longer than the watchdog timeout.
     manager.socket.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     assert_eq!(manager.receive().trim(), "READY=1");
@@ -82,17 +82,17 @@ fn assert_lifecycle(mut process: Process, manager: &Manager) {
 
 #[test]
 fn a_coordinator_reports_its_lifecycle_to_the_service_manager() {
-    let folder = TempDir::with_prefix("vigilmon-service-").unwrap();
+    let directory = TempDir::with_prefix("vigilmon-service-").unwrap();
     let [http, grpc] = [ports::free(), ports::free()].map(|port| format!("127.0.0.1:{port}"));
     let arguments = ["--data", "data", "--http", &http, "--grpc", &grpc];
-    let (process, manager) = start_as_service("vigilmon-coordinator", folder.path(), &arguments);
+    let (process, manager) = start_as_service("vigilmon-coordinator", directory.path(), &arguments);
     assert_lifecycle(process, &manager);
 }
 
 #[test]
 fn an_agent_reports_its_lifecycle_to_the_service_manager() {
-    let folder = TempDir::with_prefix("vigilmon-service-").unwrap();
-    std::fs::write(folder.path().join("token"), "vta_nobody").unwrap();
+    let directory = TempDir::with_prefix("vigilmon-service-").unwrap();
+    std::fs::write(directory.path().join("token"), "vta_nobody").unwrap();
     let closed_url = format!("https://127.0.0.1:{}", ports::free());
     let arguments = [
         "--coordinator",
@@ -104,6 +104,6 @@ fn an_agent_reports_its_lifecycle_to_the_service_manager() {
         "--token-file",
         "token",
     ];
-    let (process, manager) = start_as_service("vigilmon-agent", folder.path(), &arguments);
+    let (process, manager) = start_as_service("vigilmon-agent", directory.path(), &arguments);
     assert_lifecycle(process, &manager);
 }

@@ -203,7 +203,7 @@ fn a_remote_agent_checks_addresses_that_the_built_in_agents_may_not() {
     });
     assert!(fails(&cli, "monitor edit site --regions local", 1).contains("loopback"));
 
-    let file = up.folder().join("exported.yaml");
+    let file = up.directory().join("exported.yaml");
     fs::write(&file, cli.ok(&["export"])).unwrap();
     ok(&cli, "monitor edit site --every 20s");
     cli.ok(&["apply", "-f", file.to_str().unwrap()]);

@@ -159,7 +159,7 @@ fn a_leader_that_fails_in_every_term_notifies_the_database_error_once() {
          ALTER TABLE vigilmon.history_events RENAME v TO damaged",
     );
     let options = cluster.options(0).args(ALERT_AFTER);
-    let leader = launch_in(cluster.nodes[0].folder(), &options);
+    let leader = launch_in(cluster.nodes[0].directory(), &options);
     wait_for(&receiver, "system.opened", "does not exist");
     let failed_terms = || leader.log().matches("leadership lost").count();
     let before = failed_terms();

@@ -75,13 +75,13 @@ fn recorded_output(format: u32) -> Value {
 
 /// A new directory with the sample's data directory in it.
 pub(super) fn unpacked(format: impl Display) -> TempDir {
-    let folder = TempDir::with_prefix("vigilmon-up-").unwrap();
+    let directory = TempDir::with_prefix("vigilmon-up-").unwrap();
     let unpacked = Command::new("tar")
         .args(["xzf", sample(format, "data.tar.gz").to_str().unwrap(), "-C"])
-        .arg(folder.path())
+        .arg(directory.path())
         .status();
     assert!(unpacked.expect("tar is installed").success());
-    folder
+    directory
 }
 
 /// Reads the state store without a coordinator, which would change it.
@@ -205,7 +205,7 @@ fn open_and_verify(format: u32, options: &Options) -> Up {
     let response = background::get(&up.url(&format!("/ping/{path}"))).unwrap();
     assert_eq!((response.status, response.body.as_str()), (200, "OK"));
 
-    let export = up.folder().join("export.yaml");
+    let export = up.directory().join("export.yaml");
     std::fs::write(&export, recorded["export"].as_str().unwrap()).unwrap();
     let applied = cli.ok(&["apply", "-f", export.to_str().unwrap()]);
     assert_eq!(applied, "no changes\n");
@@ -288,8 +288,8 @@ fn a_database_of_format_5_keeps_its_agent_tokens() {
 
 /// A new directory with a data directory that is restored from the sample's backup.
 pub(super) fn restored(format: impl Display + Copy) -> TempDir {
-    let folder = TempDir::with_prefix("vigilmon-up-").unwrap();
-    let data = folder.path().join("data");
+    let directory = TempDir::with_prefix("vigilmon-up-").unwrap();
+    let data = directory.path().join("data");
     let original = unpacked(format);
     let keys = original.path().join("data");
     // A restore must not depend on the host's time zones.
@@ -307,7 +307,7 @@ pub(super) fn restored(format: impl Display + Copy) -> TempDir {
         .unwrap();
     assert!(restored.status.success(), "{restored:?}");
     std::fs::copy(keys.join("context.toml"), data.join("context.toml")).unwrap();
-    folder
+    directory
 }
 
 /// Restores the sample's backup and compares its settings.
@@ -426,7 +426,7 @@ fn a_data_directory_of_format_29_keeps_its_warning_and_its_relapsed_incident() {
 
     let balanced = parse_id(&named(&recorded["monitors"], "balanced")["id"]);
     let warning = &loaded.partial_warnings[&(balanced, PartialFailure::Intermittent)];
-    assert_eq!(warning.told, [channel("hook")]);
+    assert_eq!(warning.notified, [channel("hook")]);
     let before = &recorded["relapsed_incident"];
     let incident = &loaded.incidents[&parse_id(&before["id"])];
     assert_eq!(
@@ -524,7 +524,7 @@ fn a_data_directory_and_a_backup_of_format_33_keep_their_flapping_heartbeats() {
         let held = &loaded.disruptions[&parse_id(&sync["id"])].flapping;
         assert_eq!(held.changes, failures);
         assert_eq!(held.held_since, Some(parse_time(&sync["last_success_at"])));
-        assert!(follows(held.told_at, &sync["last_ping_at"]), "{held:?}");
+        assert!(follows(held.notified_at, &sync["last_ping_at"]), "{held:?}");
 
         let relapsed = &loaded.disruptions[&parse_id(&import["id"])];
         assert!(
@@ -551,7 +551,10 @@ fn a_data_directory_and_a_backup_of_format_33_keep_their_excused_run() {
         let downtime = stored.downtime.map(|it| (it.from, it.to));
         assert_eq!((downtime, stored.downtimes), (Some((from, to)), 1));
         let run = &loaded.heartbeat_durables[&id].runs[0];
-        assert_eq!((run.end_may_be_lost, run.spared), (true, to.since(started)));
+        assert_eq!(
+            (run.end_may_be_lost, run.extra_grace),
+            (true, to.since(started))
+        );
     }
 }
 
@@ -563,7 +566,7 @@ fn a_data_directory_and_a_backup_of_format_33_keep_their_address_warning() {
     for directory in [unpacked(33), restored(33)] {
         let loaded = load_state(&directory);
         let warning = &loaded.partial_warnings[&(shop, PartialFailure::Address)];
-        assert_eq!(warning.told, [hook]);
+        assert_eq!(warning.notified, [hook]);
     }
 }
 
@@ -701,7 +704,7 @@ fn a_data_directory_and_a_backup_of_format_36_keep_their_revocation_warning() {
     let revoked_at = parse_time(&recorded["revocation"]["revoked_at"]);
     for directory in [unpacked(36), restored(36)] {
         let warned = &load_state(&directory).durables[&shop].warned;
-        assert!(warned.has_told(revoked_at, Duration::ZERO), "{warned:?}");
+        assert!(warned.has_warned(revoked_at, Duration::ZERO), "{warned:?}");
     }
 }
 
@@ -765,7 +768,7 @@ async fn stored_results(history: &HistoryStore, query: &ResultQuery) -> Vec<Stri
 
 /// The sample has the results of 19:00 in a day table and those of 20:00 in an hour table. This reads
 /// the store, because a coordinator would expire the results.
-fn assert_same_sealed_results(format: u32) {
+fn assert_same_compacted_results(format: u32) {
     let recorded = recorded_output(format);
     let mut expected: Vec<String> =
         serde_json::from_value(recorded["sealed_results"].clone()).unwrap();
@@ -779,8 +782,8 @@ fn assert_same_sealed_results(format: u32) {
         to: at("20:34"),
         limit: 1000,
     };
-    let folder = unpacked(format);
-    let path = folder.path().join("data");
+    let directory = unpacked(format);
+    let path = directory.path().join("data");
     let data = DataDir::open(&path).unwrap();
     let key = Arc::new(SecretKey::open(&path).unwrap());
     background::wait_for(async {
@@ -791,7 +794,10 @@ fn assert_same_sealed_results(format: u32) {
         assert_eq!(stored_results(history, &query).await, expected);
 
         // This merges the hour table into the day table.
-        history.seal(history.last(), at("22:00")).await.unwrap();
+        history
+            .compact_results(history.last(), at("22:00"))
+            .await
+            .unwrap();
         assert_eq!(stored_results(history, &query).await, expected);
     });
 }
@@ -799,22 +805,22 @@ fn assert_same_sealed_results(format: u32) {
 /// The sample's catalog has the deleted keyspace of 19:00.
 #[test]
 fn a_data_directory_of_format_22_keeps_its_sealed_results() {
-    assert_same_sealed_results(22);
+    assert_same_compacted_results(22);
 }
 
 /// The tables of 18:00 and 19:00 were dropped, so that later tables could reuse their keyspaces.
 #[test]
 fn a_data_directory_of_format_26_keeps_its_sealed_results() {
-    assert_same_sealed_results(26);
+    assert_same_compacted_results(26);
 }
 
 #[test]
 fn every_flag_of_format_1_still_exists() {
     let recorded = recorded_output(1);
-    let folder = TempDir::new().unwrap();
+    let directory = TempDir::new().unwrap();
     for (command, help) in recorded["help"].as_object().unwrap() {
         let arguments: Vec<&str> = command.split(' ').chain(["--help"]).collect();
-        let now = run_without_context(folder.path(), &arguments).out;
+        let now = run_without_context(directory.path(), &arguments).out;
         let flags = |text: &str| -> Vec<String> {
             let words = text.split(|c: char| !(c.is_ascii_alphanumeric() || c == '-'));
             let flags = words.filter(|word| word.starts_with("--") && word.len() > 2);

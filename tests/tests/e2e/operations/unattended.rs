@@ -43,24 +43,24 @@ const AS_PID_1: [&str; 4] = ["--pid", "--fork", "--kill-child", "--mount-proc"];
 /// A machine at 10.77.0.1 with its own `/var/lib`, and a client at 10.77.0.2.
 struct Container {
     network: Network,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Container {
     fn new() -> Self {
-        let folder = TempDir::with_prefix("vigilmon-container-").unwrap();
-        let network = Network::of(&["server", "client"], &folder.path().join("network.log"));
-        Self { network, folder }
+        let directory = TempDir::with_prefix("vigilmon-container-").unwrap();
+        let network = Network::of(&["server", "client"], &directory.path().join("network.log"));
+        Self { network, directory }
     }
 
     /// `vigilmon` with the variables of the image, and without those of this machine.
     fn plan(&self, before: &[OsString], line: &str) -> Plan {
         let mut within = self.network.enter("server");
-        within.extend(with_var_lib(self.folder.path()));
+        within.extend(with_var_lib(self.directory.path()));
         within.extend_from_slice(before);
         let plan = Plan::new(programs::vigilmon("vigilmon"))
             .args(line.split(' '))
-            .folder(self.folder.path())
+            .directory(self.directory.path())
             .within(&within);
         let host = ["HOME", "KUBERNETES_SERVICE_HOST", "container"].map(|name| (name, ""));
         let variables = host.into_iter().chain(IMAGE);
@@ -68,7 +68,7 @@ impl Container {
     }
 
     fn start(&self, line: &str) -> Process {
-        let log = self.folder.path().join("log");
+        let log = self.directory.path().join("log");
         fs::write(&log, "").unwrap();
         ready(self.plan(&namespaces::unshare(&AS_PID_1), line).start(&log))
     }
@@ -83,7 +83,7 @@ impl Container {
         let plan = Plan::system("curl")
             .args(["-sSi", "--connect-to", ":9000:10.77.0.1:8440"])
             .args(arguments)
-            .folder(self.folder.path())
+            .directory(self.directory.path())
             .within(&self.network.enter("client"));
         stdout(&plan.command().output().unwrap())
     }
@@ -175,12 +175,12 @@ fn a_container_stops_on_sigterm_and_checks_private_targets_only_if_allowed() {
     let container = Container::new();
     let unhealthy = || assert_eq!(container.exec("up --health").status.code(), Some(1));
     unhealthy();
-    assert!(!container.folder.path().join("vigilmon").exists());
+    assert!(!container.directory.path().join("vigilmon").exists());
 
     let mut server = container.start("up");
     assert_eq!(stdout(&container.exec("up --health")), "");
     // The running server skips invalid token files, so they must not fail its health check.
-    fs::write(container.folder.path().join("eu.token"), "invalid").unwrap();
+    fs::write(container.directory.path().join("eu.token"), "invalid").unwrap();
     stdout(&container.exec("up --health --provision /var/lib"));
     let add = |host: &str| container.exec(&format!("monitor add own --tcp {host}:8440"));
     assert_contains(
@@ -203,7 +203,7 @@ fn a_container_stops_on_sigterm_and_checks_private_targets_only_if_allowed() {
 }
 
 /// Runs `up` in a pseudo-terminal, with the command prefix `before`.
-fn in_terminal(folder: &TempDir, before: &[OsString]) -> Process {
+fn in_terminal(directory: &TempDir, before: &[OsString]) -> Process {
     let program = programs::vigilmon("vigilmon").into_os_string();
     let words = before.iter().chain([&program]);
     let words: Vec<String> = words
@@ -218,14 +218,14 @@ fn in_terminal(folder: &TempDir, before: &[OsString]) -> Process {
     let plan = Plan::system("script")
         .args(["--quiet", "--flush", "--command", &line, "/dev/null"])
         .env("SHELL", "/bin/sh")
-        .folder(folder.path());
-    ready(plan.start(&folder.path().join("log")))
+        .directory(directory.path());
+    ready(plan.start(&directory.path().join("log")))
 }
 
 #[test]
 fn a_terminal_gets_a_sign_in_link() {
-    let folder = TempDir::new().unwrap();
-    let server = in_terminal(&folder, &[]);
+    let directory = TempDir::new().unwrap();
+    let server = in_terminal(&directory, &[]);
     let log = server.log();
     let link = log.split_whitespace().find(|it| it.contains("/sign-in/"));
     let page = background::get(link.expect("a link is printed")).unwrap();
@@ -237,9 +237,9 @@ fn the_terminal_of_a_container_gets_no_sign_in_link() {
     // The shell stays PID 1, like the init process of `docker run --init`.
     let init = ["sh", "-c", "\"$@\"; exit", "sh"].map(OsString::from);
     for below in [&[][..], &init] {
-        let folder = TempDir::new().unwrap();
+        let directory = TempDir::new().unwrap();
         let before = [&namespaces::unshare(&AS_PID_1), below].concat();
-        let log = in_terminal(&folder, &before).log();
+        let log = in_terminal(&directory, &before).log();
         assert_contains(&log, &["vigilmon sign-in --context "]);
         assert_no_secrets(&log);
     }
@@ -267,7 +267,7 @@ fn a_region_that_joined_later_survives_a_restart() {
     let _agent = Plan::new(programs::vigilmon("vigilmon-agent"))
         .args(["--name", "eu-1"])
         .env("VIGILMON_AGENT_TOKEN", token.trim())
-        .start(&up.folder().join("agent.log"));
+        .start(&up.directory().join("agent.log"));
     let wait_for_agents = |cli: Cli| {
         wait::until_true_slow("both agents are connected", WAIT_TIMEOUT, || {
             let agents = cli.rows(&["agent", "list"]);
@@ -286,7 +286,7 @@ fn a_region_that_joined_later_survives_a_restart() {
 
 #[test]
 fn every_empty_variable_counts_as_unset() {
-    let folder = TempDir::new().unwrap();
+    let directory = TempDir::new().unwrap();
     // Each command ends before it connects or listens, after it has checked all its settings.
     for (program, command, arguments) in [
         ("vigilmon", "up", "--references host:port"),
@@ -299,9 +299,9 @@ fn every_empty_variable_counts_as_unset() {
         let run = |arguments: &str, names: &BTreeSet<&str>, value: &str| {
             let plan = Plan::new(programs::vigilmon(program))
                 .args(command.split_whitespace().chain(arguments.split(' ')))
-                .env("HOME", folder.path())
-                .folder(folder.path())
-                .within(&namespaces::without_installation(folder.path()));
+                .env("HOME", directory.path())
+                .directory(directory.path())
+                .within(&namespaces::without_installation(directory.path()));
             let plan = names.iter().fold(plan, |plan, name| plan.env(name, value));
             plan.command().output().unwrap()
         };
@@ -320,14 +320,14 @@ fn every_empty_variable_counts_as_unset() {
 
 #[test]
 fn of_the_empty_variables_only_the_references_override_the_config_file() {
-    let folder = TempDir::new().unwrap();
+    let directory = TempDir::new().unwrap();
     let settings = "[references]\ntargets = [\"old:port\"]\n[proxy]\nurl = \"ftp://proxy\"\n";
-    fs::write(folder.path().join("agent.toml"), settings).unwrap();
+    fs::write(directory.path().join("agent.toml"), settings).unwrap();
     let check = |empty: &str| {
         let plan = Plan::new(programs::vigilmon("vigilmon-agent"))
             .args(["--check-config", "--config", "agent.toml"])
             .env(empty, "")
-            .folder(folder.path());
+            .directory(directory.path());
         stderr(&plan.command().output().unwrap())
     };
     assert_contains(
@@ -340,21 +340,21 @@ fn of_the_empty_variables_only_the_references_override_the_config_file() {
 
 #[test]
 fn an_unreadable_system_context_suggests_sudo() {
-    let folder = TempDir::new().unwrap();
-    let path = |name: &str| folder.path().join(name);
+    let directory = TempDir::new().unwrap();
+    let path = |name: &str| directory.path().join(name);
     // The layout of a systemd service with DynamicUser=.
     fs::create_dir_all(path("private/vigilmon")).unwrap();
     fs::write(path("private/vigilmon/context.toml"), "").unwrap();
     symlink("private/vigilmon", path("vigilmon")).unwrap();
-    let mut within = with_var_lib(folder.path());
+    let mut within = with_var_lib(directory.path());
     // Without capabilities, file permissions also apply to root.
     within.extend(["setpriv", "--bounding-set=-all", "--inh-caps=-all"].map(OsString::from));
     let list = |arguments: &[&str]| {
         let plan = Plan::new(programs::vigilmon("vigilmon"))
             .args(["monitor", "list"])
             .args(arguments)
-            .env("HOME", folder.path())
-            .folder(folder.path())
+            .env("HOME", directory.path())
+            .directory(directory.path())
             .within(&within);
         stderr(&plan.command().output().unwrap())
     };
@@ -387,14 +387,14 @@ fn an_unreadable_system_context_suggests_sudo() {
 #[test]
 fn only_sign_in_waits_for_a_server_that_is_starting() {
     let container = Container::new();
-    fs::create_dir(container.folder.path().join("vigilmon")).unwrap();
+    fs::create_dir(container.directory.path().join("vigilmon")).unwrap();
     let context = "--context /var/lib/vigilmon/context.toml";
     // The context file is missing before the first start, and the port is closed before the second.
     for cause in ["does not exist", "cannot reach"] {
         let error = stderr(&container.exec(&format!("{context} monitor list")));
         assert_contains(&error, &[cause, "systemctl start"]);
         assert!(!error.contains("waiting"), "{error}");
-        let log = container.folder.path().join(cause);
+        let log = container.directory.path().join(cause);
         let mut sign_in = container
             .plan(&[], &format!("{context} sign-in"))
             .start(&log);
@@ -419,7 +419,7 @@ fn a_coordinator_that_cannot_write_its_log_keeps_running_and_stops_on_sigterm() 
     let full_log = ["sh", "-c", r#"exec "$@" 2>/dev/full"#, "sh"].map(OsString::from);
     let mut server = Plan::new(programs::vigilmon("vigilmon-coordinator"))
         .args(["--data", "data", "--http", &http, "--grpc", &grpc])
-        .folder(directory.path())
+        .directory(directory.path())
         .within(&full_log)
         .start(&directory.path().join("log"));
     wait::until_true("the coordinator is ready", WAIT_TIMEOUT, || {

@@ -23,7 +23,7 @@ fn start() -> (Up, Cli, Target) {
         cli.ok(&["monitor", "add", name, "--http", &site.url()]);
     }
     cli.ok(&["heartbeat", "add", "nightly", "--every", "25h"]);
-    fs::write(up.folder().join("logo.svg"), SVG).unwrap();
+    fs::write(up.directory().join("logo.svg"), SVG).unwrap();
     (up, cli, site)
 }
 
@@ -164,7 +164,7 @@ fn posts_are_read_from_arguments_files_and_standard_input() {
     assert_eq!(output, "post 1 on acme: investigating\n");
     let long =
         "It was a cable, as https://example.com/a says.\n\n".to_owned() + &"word ".repeat(60);
-    fs::write(up.folder().join("post.txt"), &long).unwrap();
+    fs::write(up.directory().join("post.txt"), &long).unwrap();
     cli.ok(&[
         &post[..],
         &["--status", "identified", "--text", "@post.txt"],
@@ -287,7 +287,7 @@ fn titled_notices_and_the_website_survive_edits_and_a_restart() {
     assert_eq!(portable_fields(&cli, "acme")["website"], "https://a.test");
     let apply = |cli: &Cli, up: &Up, keys: &str| {
         let file = format!("status_pages: [{{name: acme, title: Shop, monitors: [api]{keys}}}]");
-        fs::write(up.folder().join("page.yaml"), file).unwrap();
+        fs::write(up.directory().join("page.yaml"), file).unwrap();
         cli.ok(&["apply", "-f", "page.yaml"])
     };
     let applied = apply(&cli, &up, ", website: 'https://b.test'");
@@ -322,9 +322,9 @@ fn titled_notices_and_the_website_survive_edits_and_a_restart() {
 #[test]
 fn a_page_in_a_file_is_applied_exported_and_the_same_on_another_coordinator() {
     let (up, cli, _site) = start();
-    fs::create_dir(up.folder().join("conf")).unwrap();
-    fs::write(up.folder().join("conf/brand.svg"), SVG).unwrap();
-    let write = |text: &str| fs::write(up.folder().join("conf/pages.yaml"), text).unwrap();
+    fs::create_dir(up.directory().join("conf")).unwrap();
+    fs::write(up.directory().join("conf/brand.svg"), SVG).unwrap();
+    let write = |text: &str| fs::write(up.directory().join("conf/pages.yaml"), text).unwrap();
     let page = "status_pages:
   - name: acme
     title: Acme
@@ -362,7 +362,7 @@ fn a_page_in_a_file_is_applied_exported_and_the_same_on_another_coordinator() {
     );
     assert_eq!(cli.ok(&["apply", "-f", "conf"]), "no changes\n");
     fs::write(
-        up.folder().join("conf/brand.svg"),
+        up.directory().join("conf/brand.svg"),
         SVG.replace("0 0 1 1", "0 0 2 2"),
     )
     .unwrap();
@@ -373,7 +373,7 @@ fn a_page_in_a_file_is_applied_exported_and_the_same_on_another_coordinator() {
     );
 
     let other = Up::start(&Options::new().args(&["--regions", "us-east"]));
-    let export = other.folder().join("export.yaml");
+    let export = other.directory().join("export.yaml");
     cli.ok(&["export", "--to", export.to_str().unwrap()]);
     other.cli().ok(&["apply", "-f", "export.yaml"]);
     assert_eq!(
@@ -463,7 +463,7 @@ fn public_names_can_contain_separators_in_flags_files_and_the_form() {
     assert_eq!(exported(), json!(expected));
 
     let before = cli.json(&["status-page", "show", "acme"]);
-    fs::write(up.folder().join("export.yaml"), cli.ok(&["export"])).unwrap();
+    fs::write(up.directory().join("export.yaml"), cli.ok(&["export"])).unwrap();
     cli.ok(&["apply", "-f", "export.yaml"]);
     assert_eq!(cli.json(&["status-page", "show", "acme"]), before);
 

@@ -48,7 +48,7 @@ fn a_session_survives_edits_and_a_restart_until_the_password_changes() {
     let options = Options::coordinator();
     let mut up = start(&options);
     let visitor = sign_in(&up.url(""), PASSWORD);
-    fs::write(up.folder().join("password"), format!("{PASSWORD}\r\n")).unwrap();
+    fs::write(up.directory().join("password"), format!("{PASSWORD}\r\n")).unwrap();
     up.cli()
         .ok(&["status-page", "edit", "acme", "--password", "@password"]);
     up.cli()
@@ -116,7 +116,7 @@ fn a_configuration_file_makes_a_page_public_only_on_request() {
     let up = start(&Options::coordinator());
     let (cli, visitor) = (up.cli(), sign_in(&up.url(""), PASSWORD));
     let apply = |text: &str| {
-        fs::write(up.folder().join("page.yaml"), text).unwrap();
+        fs::write(up.directory().join("page.yaml"), text).unwrap();
         cli.run(&["apply", "-f", "page.yaml"])
     };
     let page = |keys: &str| {

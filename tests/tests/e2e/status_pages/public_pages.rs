@@ -20,7 +20,7 @@ const HOST: &str = "status.example.com";
 
 /// Applies a configuration.
 fn apply(up: &Up, text: &str) {
-    let file = up.folder().join("vigilmon.yaml");
+    let file = up.directory().join("vigilmon.yaml");
     std::fs::write(&file, text).unwrap();
     up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
 }

@@ -40,7 +40,7 @@ fn a_page_shows_the_delay_of_a_target_only_while_the_setting_is_on() {
     ok(&cli, "status-page edit acme --response-times off");
     assert!(!page().contains("class=\"response\""));
 
-    let file = up.folder().join("page.yaml");
+    let file = up.directory().join("page.yaml");
     let yaml =
         "status_pages: [{name: acme, title: Shop, monitors: [api, job], response_times: true}]";
     std::fs::write(&file, yaml).unwrap();

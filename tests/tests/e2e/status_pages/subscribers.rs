@@ -123,7 +123,7 @@ fn editors_list_and_remove_subscribers_and_viewers_cannot_see_them() {
     let exported = ok(&cli, "export");
     assert!(!exported.contains("ann@"), "{exported}");
     let changed = exported.replace("Acme", "Acme Inc.");
-    fs::write(up.folder().join("page.yaml"), changed).unwrap();
+    fs::write(up.directory().join("page.yaml"), changed).unwrap();
     ok(&cli, "apply -f page.yaml");
     ok(&cli, &format!("{LIST} --remove ANN@example.com"));
     let missing = fails(&cli, &format!("{LIST} --remove ann@example.com"), 3);

@@ -1,8 +1,8 @@
 use super::*;
-use crate::monitor::{HttpDraft, Known, MonitorDraft};
+use crate::monitor::{HttpDraft, MonitorDraft, ValidationContext};
 
-fn judge(spec: &HttpSpec, response: &CheckedResponse<'_>) -> Verdict {
-    super::judge(spec, response, &SentSecrets::default())
+fn evaluate(spec: &HttpSpec, response: &CheckedResponse<'_>) -> Verdict {
+    super::evaluate(spec, response, &SentSecrets::default())
 }
 
 fn spec(http: HttpDraft) -> HttpSpec {
@@ -18,7 +18,7 @@ fn spec(http: HttpDraft) -> HttpSpec {
         regions: Some(vec!["us-east".into()]),
         ..MonitorDraft::default()
     };
-    let kind = draft.check(&Known::default()).unwrap().kind;
+    let kind = draft.check(&ValidationContext::default()).unwrap().kind;
     kind.http().unwrap().clone()
 }
 
@@ -36,7 +36,7 @@ fn response(status: u16, body: &str) -> CheckedResponse<'_> {
         ],
         body: body.as_bytes(),
         truncated: false,
-        took: Duration::from_millis(40),
+        duration: Duration::from_millis(40),
     }
 }
 
@@ -64,7 +64,7 @@ fn a_passing_response_is_up_without_evidence() {
         ..HttpDraft::default()
     });
     let body = r#"{"status": "ok", "checks": [{"up": true}, {"up": true}]}"#;
-    let verdict = judge(&spec, &response(200, body));
+    let verdict = evaluate(&spec, &response(200, body));
     assert_eq!(
         verdict,
         Verdict {
@@ -82,7 +82,7 @@ fn the_first_failure_is_the_reason_and_all_are_in_the_evidence() {
         json: list(&["$.status == \"ok\"", "$.status exists"]),
         ..HttpDraft::default()
     });
-    let verdict = judge(&spec, &response(503, r#"{"status":"degraded"}"#));
+    let verdict = evaluate(&spec, &response(503, r#"{"status":"degraded"}"#));
     assert_eq!(
         down(&verdict),
         (ReasonCode::HttpStatus, "503 Service Unavailable")
@@ -105,7 +105,7 @@ fn a_whitespace_mismatch_suggests_a_json_assertion() {
         contains: list(&[r#""status":"ok""#]),
         ..HttpDraft::default()
     });
-    let verdict = judge(&spec, &response(200, r#"{"app": "x", "status": "ok"}"#));
+    let verdict = evaluate(&spec, &response(200, r#"{"app": "x", "status": "ok"}"#));
     let (code, text) = down(&verdict);
     assert_eq!(code, ReasonCode::HttpBody);
     assert!(text.contains("whitespace"), "{text}");
@@ -131,7 +131,7 @@ fn the_suggested_json_assertion_passes() {
             contains: list(&[keyword]),
             ..HttpDraft::default()
         });
-        let verdict = judge(&near_miss, &response(200, body));
+        let verdict = evaluate(&near_miss, &response(200, body));
         assert!(
             verdict.hint.contains(&format!("--json '{expected}'")),
             "{}",
@@ -141,7 +141,10 @@ fn the_suggested_json_assertion_passes() {
             json: list(&[expected]),
             ..HttpDraft::default()
         });
-        assert_eq!(judge(&corrected, &response(200, body)).outcome, Outcome::Up);
+        assert_eq!(
+            evaluate(&corrected, &response(200, body)).outcome,
+            Outcome::Up
+        );
     }
 }
 
@@ -151,7 +154,7 @@ fn a_non_json_body_gets_no_whitespace_hint() {
         contains: list(&["all good"]),
         ..HttpDraft::default()
     });
-    let verdict = judge(&spec, &response(200, "<p>allgood</p>"));
+    let verdict = evaluate(&spec, &response(200, "<p>allgood</p>"));
     assert_eq!(
         down(&verdict),
         (ReasonCode::HttpBody, "body does not contain `all good`")
@@ -180,7 +183,7 @@ fn an_unmet_assertion_on_a_partial_body_fails_as_truncated() {
         },
     ] {
         assert_eq!(
-            down(&judge(&spec(http), &cut)).0,
+            down(&evaluate(&spec(http), &cut)).0,
             ReasonCode::HttpBodyTruncated
         );
     }
@@ -189,7 +192,7 @@ fn an_unmet_assertion_on_a_partial_body_fails_as_truncated() {
         not_contains: list(&["error"]),
         ..HttpDraft::default()
     };
-    assert_eq!(judge(&spec(met), &cut).outcome, Outcome::Up);
+    assert_eq!(evaluate(&spec(met), &cut).outcome, Outcome::Up);
 }
 
 #[test]
@@ -199,10 +202,10 @@ fn a_body_that_matches_a_forbidden_pattern_is_down() {
         ..HttpDraft::default()
     });
     assert_eq!(
-        judge(&spec, &response(200, "no error")).outcome,
+        evaluate(&spec, &response(200, "no error")).outcome,
         Outcome::Up
     );
-    let verdict = judge(&spec, &response(200, "Error 42"));
+    let verdict = evaluate(&spec, &response(200, "Error 42"));
     let reason = r"body matches `(?i)error \d+`";
     assert_eq!(down(&verdict), (ReasonCode::HttpBody, reason));
     assert_eq!(verdict.assertions[1], "not_matches fatal: ok");
@@ -237,35 +240,38 @@ fn the_body_is_needed_only_for_body_or_latency_assertions() {
             ..HttpDraft::default()
         },
     ];
-    let cases = whole.map(|http| (http, Needed::Whole)).into_iter().chain([
-        (HttpDraft::default(), Needed::Passed),
-        (
-            HttpDraft {
-                expect_header: list(&["content-type: application/json"]),
-                ..HttpDraft::default()
-            },
-            Needed::Passed,
-        ),
-        (
-            HttpDraft {
-                contains: list(&["ok"]),
-                ..HttpDraft::default()
-            },
-            Needed::Keywords,
-        ),
-        (
-            HttpDraft {
-                contains: list(&["ok"]),
-                expect_header: list(&["x-cache: HIT"]),
-                ..HttpDraft::default()
-            },
-            Needed::Failed,
-        ),
-    ]);
+    let cases = whole
+        .map(|http| (http, BodyRequirement::Whole))
+        .into_iter()
+        .chain([
+            (HttpDraft::default(), BodyRequirement::Passed),
+            (
+                HttpDraft {
+                    expect_header: list(&["content-type: application/json"]),
+                    ..HttpDraft::default()
+                },
+                BodyRequirement::Passed,
+            ),
+            (
+                HttpDraft {
+                    contains: list(&["ok"]),
+                    ..HttpDraft::default()
+                },
+                BodyRequirement::Keywords,
+            ),
+            (
+                HttpDraft {
+                    contains: list(&["ok"]),
+                    expect_header: list(&["x-cache: HIT"]),
+                    ..HttpDraft::default()
+                },
+                BodyRequirement::Failed,
+            ),
+        ]);
     for (http, expected) in cases {
         let spec = spec(http);
         assert_eq!(needed(&spec, &response(200, "")), expected);
-        assert_eq!(needed(&spec, &response(500, "")), Needed::Failed);
+        assert_eq!(needed(&spec, &response(500, "")), BodyRequirement::Failed);
     }
 }
 
@@ -276,7 +282,7 @@ fn headers_match_with_or_without_parameters() {
             expect_header: list(&[header]),
             ..HttpDraft::default()
         };
-        judge(&spec(http), &response(200, ""))
+        evaluate(&spec(http), &response(200, ""))
     };
     for met in [
         "Content-Type: application/json",
@@ -304,7 +310,7 @@ fn the_value_of_a_secret_header_is_in_no_evidence() {
         expect_header: list(&["Set-Cookie: id=2"]),
         ..HttpDraft::default()
     };
-    let verdict = judge(&spec(http), &response(200, ""));
+    let verdict = evaluate(&spec(http), &response(200, ""));
     assert!(!format!("{verdict:?}").contains("id="), "{verdict:?}");
 }
 
@@ -316,11 +322,11 @@ fn latency_degrades_before_it_fails() {
         ..HttpDraft::default()
     });
     let after = |millis| {
-        let took = Duration::from_millis(millis);
-        judge(
+        let duration = Duration::from_millis(millis);
+        evaluate(
             &spec,
             &CheckedResponse {
-                took,
+                duration,
                 ..response(200, "")
             },
         )
@@ -352,7 +358,7 @@ fn a_rejected_2xx_status_is_reported_with_the_expected_one() {
             ..response(status, "")
         };
         assert_eq!(
-            down(&judge(&spec, &response)),
+            down(&evaluate(&spec, &response)),
             (ReasonCode::HttpStatus, text)
         );
     }
@@ -365,7 +371,7 @@ fn a_wrong_status_takes_precedence_over_latency() {
         ..HttpDraft::default()
     };
     assert_eq!(
-        down(&judge(&spec(http), &response(503, ""))).0,
+        down(&evaluate(&spec(http), &response(503, ""))).0,
         ReasonCode::HttpStatus
     );
 }
@@ -377,7 +383,7 @@ fn a_json_assertion_fails_on_a_non_json_body() {
         ..HttpDraft::default()
     };
     let (code, text) = {
-        let verdict = judge(&spec(http), &response(200, "<html>"));
+        let verdict = evaluate(&spec(http), &response(200, "<html>"));
         let (code, text) = down(&verdict);
         (code, text.to_owned())
     };
@@ -391,7 +397,7 @@ fn non_finite_numbers_are_accepted_and_syntax_errors_have_a_position() {
         json: list(&["$.lag < 5"]),
         ..HttpDraft::default()
     });
-    let verdict = |body| judge(&spec, &response(200, body));
+    let verdict = |body| evaluate(&spec, &response(200, body));
     assert_eq!(
         verdict(r#"{"mean": NaN, "max": 1e999, "lag": "0.5"}"#).outcome,
         Outcome::Up

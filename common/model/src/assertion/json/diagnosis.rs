@@ -11,7 +11,7 @@ use super::{
     InvalidJsonAssertion as Invalid, JsonAssertion, JsonOp, LENGTH, OPS, cut, outline,
     split_last_word,
 };
-use crate::assertion::Refused;
+use crate::assertion::RejectedPath;
 use crate::assertion::white_space::step;
 use crate::shell::shell_word;
 
@@ -40,7 +40,7 @@ const UNSUPPORTED: [&str; 4] = ["not", "like", "startswith", "endswith"];
 pub(super) fn diagnose(text: &str, error: Invalid) -> (Invalid, String) {
     if matches!(
         error,
-        Invalid::TooLong | Invalid::Refused(Refused::TooLong | Refused::TooDeep)
+        Invalid::TooLong | Invalid::Rejected(RejectedPath::TooLong | RejectedPath::TooDeep)
     ) {
         return (error, "shorten the assertion".to_owned());
     }
@@ -61,7 +61,7 @@ pub(super) fn diagnose(text: &str, error: Invalid) -> (Invalid, String) {
     let remedy = match (&repair.assertion, &error) {
         (Some(assertion), _) => format!("use {}", shell_word(assertion.as_str())),
         (None, _) if !repair.advice.is_empty() => repair.advice.to_owned(),
-        (None, Invalid::Refused(Refused::TooCostly(_))) => "use a more specific path".to_owned(),
+        (None, Invalid::Rejected(RejectedPath::TooCostly(_))) => "use a more specific path".to_owned(),
         (None, Invalid::Path(..)) if text.contains("[?") => {
             r#"write a filter with ==, && and ||, and quote strings and keys with punctuation, as in '$.items[?@["host-name"] == "db"].up == true'"#.to_owned()
         }
@@ -78,7 +78,7 @@ fn example(error: &Invalid) -> String {
         Invalid::Length => LENGTH_EXAMPLE,
         Invalid::TooLong
         | Invalid::NoOperator(_)
-        | Invalid::Refused(_)
+        | Invalid::Rejected(_)
         | Invalid::Path(..)
         | Invalid::Value(_)
         | Invalid::ValueAfterExists(_)

@@ -221,7 +221,7 @@ fn deeply_nested_paths_are_rejected_before_parsing() {
         |open: &str, close: &str, n: usize| format!("$[?{}@.a{}]", open.repeat(n), close.repeat(n));
     assert_eq!(
         refused(&nested("(", ")", 100)),
-        InvalidJsonAssertion::Refused(Refused::TooDeep)
+        InvalidJsonAssertion::Rejected(RejectedPath::TooDeep)
     );
     assert_eq!(
         refused(&nested("(", ")", 3000)),
@@ -229,7 +229,7 @@ fn deeply_nested_paths_are_rejected_before_parsing() {
     );
     assert_eq!(
         refused(&format!("$.{}", "a".repeat(1500))),
-        InvalidJsonAssertion::Refused(Refused::TooLong)
+        InvalidJsonAssertion::Rejected(RejectedPath::TooLong)
     );
     assert!(JsonAssertion::parse(&format!("{} == 1", nested("(", ")", 60))).is_ok());
     // Brackets inside strings do not count as nesting.
@@ -251,7 +251,7 @@ fn expensive_paths_are_rejected() {
         assert!(
             matches!(
                 rejected,
-                InvalidJsonAssertion::Refused(Refused::TooCostly(_))
+                InvalidJsonAssertion::Rejected(RejectedPath::TooCostly(_))
             ),
             "{path}: {rejected}"
         );

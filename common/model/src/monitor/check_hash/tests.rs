@@ -1,7 +1,7 @@
 use super::*;
 use crate::monitor::{
-    DnsDraft, GrpcDraft, HttpDraft, KindDraft, Known, MonitorDraft, OptionsDraft, PingDraft,
-    TcpDraft, TlsDraft,
+    DnsDraft, GrpcDraft, HttpDraft, KindDraft, MonitorDraft, OptionsDraft, PingDraft, TcpDraft,
+    TlsDraft, ValidationContext,
 };
 
 fn draft(http: HttpDraft) -> MonitorDraft {
@@ -27,7 +27,7 @@ fn draft(http: HttpDraft) -> MonitorDraft {
 }
 
 fn spec(draft: &MonitorDraft) -> MonitorSpec {
-    draft.check(&Known::default()).unwrap()
+    draft.check(&ValidationContext::default()).unwrap()
 }
 
 fn full() -> HttpDraft {
@@ -56,8 +56,8 @@ fn full() -> HttpDraft {
 fn check_hashes_never_change_between_versions() {
     let plain = spec(&draft(HttpDraft::default()));
     let full = spec(&draft(full()));
-    assert_eq!(plain.meaning(), CheckHash(PLAIN));
-    assert_eq!(full.meaning(), CheckHash(FULL));
+    assert_eq!(plain.check_hash(), CheckHash(PLAIN));
+    assert_eq!(full.check_hash(), CheckHash(FULL));
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn hashes_of_mail_and_port_checks_never_change() {
             kind: Some(kind),
             ..draft(HttpDraft::default())
         };
-        assert_eq!(spec(&monitor).meaning(), CheckHash(hash));
+        assert_eq!(spec(&monitor).check_hash(), CheckHash(hash));
     }
 }
 
@@ -146,7 +146,7 @@ fn hashes_of_tcp_tls_and_grpc_checks_never_change() {
             kind,
             ..draft(HttpDraft::default())
         })
-        .meaning()
+        .check_hash()
         .0
     };
     let seen = [minimal.into(), tcp.into(), tls.into(), grpc.into()].map(check_hash);
@@ -187,7 +187,7 @@ fn database_checks_have_stable_hashes_and_need_an_agent_that_supports_them() {
             kind: Some(kind),
             ..draft(HttpDraft::default())
         });
-        assert_eq!(spec.meaning().0, hash, "{name}");
+        assert_eq!(spec.check_hash().0, hash, "{name}");
         assert_eq!(
             spec.kind.missing_capability(false, &["http", "tcp"]),
             Some(name)
@@ -208,12 +208,12 @@ fn name_regions_and_interval_do_not_affect_the_hash() {
         labels: Some([("team".to_owned(), "web".to_owned())].into()),
         ..draft(HttpDraft::default())
     });
-    assert_eq!(before.meaning(), after.meaning());
+    assert_eq!(before.check_hash(), after.check_hash());
 }
 
 #[test]
 fn every_request_setting_and_assertion_affects_the_hash() {
-    let base = spec(&draft(full())).meaning();
+    let base = spec(&draft(full())).check_hash();
     let texts = |text: &str| Some(vec![text.to_owned()]);
     let changed = [
         HttpDraft {
@@ -291,7 +291,7 @@ fn every_request_setting_and_assertion_affects_the_hash() {
     ];
     let mut seen = vec![base];
     for variant in changed {
-        let check_hash = spec(&draft(variant)).meaning();
+        let check_hash = spec(&draft(variant)).check_hash();
         assert!(
             !seen.contains(&check_hash),
             "variant {} has a duplicate check hash",
@@ -303,7 +303,7 @@ fn every_request_setting_and_assertion_affects_the_hash() {
         timeout: Some(Duration::from_secs(3)),
         ..draft(full())
     };
-    assert!(!seen.contains(&spec(&slower).meaning()));
+    assert!(!seen.contains(&spec(&slower).check_hash()));
 }
 
 #[test]
@@ -400,8 +400,8 @@ fn each_newer_option_changes_the_hash_and_needs_its_capability() {
                 .missing_capability(false, crate::monitor::CAPABILITIES),
             None
         );
-        assert!(!seen.contains(&spec.meaning()), "{spec:?}");
-        seen.push(spec.meaning());
+        assert!(!seen.contains(&spec.check_hash()), "{spec:?}");
+        seen.push(spec.check_hash());
     }
 }
 
@@ -413,7 +413,7 @@ fn string_boundaries_affect_the_hash() {
             contains,
             ..HttpDraft::default()
         }))
-        .meaning()
+        .check_hash()
     };
     assert_ne!(with(&["ab", "c"]), with(&["a", "bc"]));
     assert_ne!(with(&["abc"]), with(&["ab", "c"]));
@@ -442,7 +442,7 @@ fn the_hash_of_a_domain_check_is_stable_and_excludes_its_thresholds() {
         kind: Some(domain.into()),
         ..draft(HttpDraft::default())
     });
-    assert_eq!(monitor.meaning(), CheckHash(0x29e5_f51b_fcae_5c9c));
+    assert_eq!(monitor.check_hash(), CheckHash(0x29e5_f51b_fcae_5c9c));
     assert_eq!(
         monitor.kind.missing_capability(false, &["http", "dns"]),
         Some("domain")
@@ -478,7 +478,7 @@ fn hashes_of_websocket_and_mqtt_checks_never_change() {
             kind: Some(kind),
             ..draft(full())
         };
-        spec(&monitor).meaning().0
+        spec(&monitor).check_hash().0
     });
     assert_eq!(check_hashes, [0x98bd_1bbd_e68b_b03e, 0x55a8_e433_a9ac_1afb]);
 }
@@ -496,7 +496,7 @@ fn the_hash_of_a_script_check_never_changes() {
         kind: Some(script.into()),
         ..draft(HttpDraft::default())
     });
-    assert_eq!(monitor.meaning(), CheckHash(0x3d16_c452_199c_5c66));
+    assert_eq!(monitor.check_hash(), CheckHash(0x3d16_c452_199c_5c66));
 }
 
 #[test]
@@ -515,7 +515,7 @@ fn the_hash_of_a_multistep_check_never_changes() {
         kind: Some(multistep.into()),
         ..draft(HttpDraft::default())
     });
-    assert_eq!(monitor.meaning(), CheckHash(0xa409_2635_d49e_f38b));
+    assert_eq!(monitor.check_hash(), CheckHash(0xa409_2635_d49e_f38b));
 }
 
 #[test]
@@ -556,7 +556,7 @@ fn hashes_of_ping_and_dns_checks_never_change() {
             kind,
             ..draft(HttpDraft::default())
         })
-        .meaning()
+        .check_hash()
         .0
     };
     let all: [KindDraft; 5] = [

@@ -1,5 +1,5 @@
 use super::*;
-use crate::monitor::draft::Known;
+use crate::monitor::draft::ValidationContext;
 use crate::monitor::{HttpDraft, HttpSpec, KindDraft, MonitorDraft, TcpDraft};
 use crate::redact::Secret;
 
@@ -24,7 +24,7 @@ fn validated(kind: KindDraft) -> Kind {
         regions: Some(vec!["eu-west".to_owned()]),
         ..MonitorDraft::default()
     };
-    draft.check(&Known::default()).unwrap().kind
+    draft.check(&ValidationContext::default()).unwrap().kind
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn a_compact_monitor_has_the_properties_of_the_original() {
         let compact = CompactMonitor::from(&full);
         assert_eq!(compact.expand(), full);
         let (ours, theirs) = (&compact.spec, &full.spec);
-        assert_eq!(ours.meaning(), theirs.meaning());
+        assert_eq!(ours.check_hash(), theirs.check_hash());
         assert_eq!(ours.kind.as_str(), theirs.kind.as_str());
         assert_eq!(ours.kind.host(), theirs.kind.host());
         assert_eq!(ours.kind.target(), theirs.kind.target());

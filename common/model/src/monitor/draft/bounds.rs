@@ -5,7 +5,8 @@ use std::num::NonZeroU8;
 use std::time::Duration;
 
 use super::{
-    INTERVAL_DEFAULT, INTERVAL_MAX, INTERVAL_MIN, Known, SPEC_MAX, TIMEOUT_DEFAULT, TIMEOUT_MIN,
+    INTERVAL_DEFAULT, INTERVAL_MAX, INTERVAL_MIN, SPEC_MAX, TIMEOUT_DEFAULT, TIMEOUT_MIN,
+    ValidationContext,
 };
 use crate::duration;
 use crate::id::ChannelId;
@@ -82,7 +83,11 @@ pub(super) fn check_size(spec: &MonitorSpec, problems: &mut Problems) {
     }
 }
 
-pub(super) fn check_region_exists(region: &Region, known: &Known<'_>, problems: &mut Problems) {
+pub(super) fn check_region_exists(
+    region: &Region,
+    known: &ValidationContext<'_>,
+    problems: &mut Problems,
+) {
     let Some(known) = known.regions else { return };
     if !known.contains(region) {
         let names: Vec<&str> = known.iter().map(Region::as_str).collect();

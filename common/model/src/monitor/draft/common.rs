@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::bounds::available_channels_hint;
-use super::{Known, LABELS_MAX};
+use super::{LABELS_MAX, ValidationContext};
 use crate::id::ChannelId;
 use crate::matcher::{Matcher, Operator};
 use crate::monitor::Severity;
@@ -134,7 +134,7 @@ pub fn normalized_labels(labels: BTreeMap<String, String>) -> BTreeMap<String, S
 /// Resolves channel names or IDs, and removes duplicates.
 pub fn notify(
     input: Option<&Vec<String>>,
-    known: &Known<'_>,
+    known: &ValidationContext<'_>,
     problems: &mut Problems,
 ) -> Vec<ChannelId> {
     let mut channels = Vec::new();

@@ -17,7 +17,7 @@ pub(super) fn check(kind: &Kind) -> Result<(), Problems> {
         Kind::Multistep(spec) => {
             problems.extend(problems_of(&spec.base));
             for (index, step) in spec.steps.iter().enumerate() {
-                problems.extend_below(&format!("steps[{index}]"), problems_of(step.sample()));
+                problems.extend_with_prefix(&format!("steps[{index}]"), problems_of(step.sample()));
             }
         }
         Kind::Tcp(_)

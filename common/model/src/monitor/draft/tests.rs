@@ -15,11 +15,11 @@ fn channels() -> BTreeMap<Name, ChannelId> {
 
 fn check(draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
     let (regions, channels) = (regions(), channels());
-    draft.check(&Known {
+    draft.check(&ValidationContext {
         regions: Some(&regions),
         channels: Some(&channels),
         addresses: Some(&AddressPolicy::default()),
-        ..Known::default()
+        ..ValidationContext::default()
     })
 }
 
@@ -240,9 +240,9 @@ fn an_oversized_specification_is_rejected() {
 
 #[test]
 fn without_regions_the_remedy_shows_how_to_create_one() {
-    let known = Known {
+    let known = ValidationContext {
         regions: Some(&[]),
-        ..Known::default()
+        ..ValidationContext::default()
     };
     let error = draft().check(&known).unwrap_err().to_string();
     assert!(error.contains("vigilmon agent token add"), "{error}");

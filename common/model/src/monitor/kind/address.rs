@@ -22,7 +22,7 @@ use crate::monitor::{CHECK_TYPES, SslMode};
 use crate::problem::Problems;
 use crate::redact;
 use crate::text::excerpt;
-use crate::text::{Lookalike, is_pasted};
+use crate::text::{Lookalike, is_paste_artifact};
 
 pub(in crate::monitor) mod tls_request;
 
@@ -368,7 +368,7 @@ struct AddressParts<'a> {
 impl<'a> AddressParts<'a> {
     /// Splits the input. `what` is its name in errors.
     fn read(input: &'a str, what: &str, remedy: &str) -> Result<Self, AddressError> {
-        let text = input.trim_matches(|c| is_pasted(c) || matches!(c, '<' | '>'));
+        let text = input.trim_matches(|c| is_paste_artifact(c) || matches!(c, '<' | '>'));
         if text.is_empty() {
             return Err(AddressError::new(format!("the {what} is missing"), remedy));
         }
@@ -376,7 +376,7 @@ impl<'a> AddressParts<'a> {
             let message = format!("the {what} is too long ({} bytes)", text.len());
             return Err(AddressError::new(message, remedy));
         }
-        if let Some((at, unseen)) = Lookalike::first_unseen(text) {
+        if let Some((at, unseen)) = Lookalike::first_invisible(text) {
             let message = format!("the {what} contains {unseen} at position {}", at + 1);
             return Err(AddressError::new(message, unseen.remedy()));
         }

@@ -18,7 +18,7 @@ const PEM_MAX: usize = 16 * 1024;
 
 /// Unvalidated custom certificates. Empty strings count as absent.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct OwnCertificatesDraft {
+pub struct CustomCertificatesDraft {
     /// `--tls-ca FILE`.
     pub authorities: Option<String>,
     /// `--client-cert FILE`.
@@ -29,7 +29,7 @@ pub struct OwnCertificatesDraft {
 
 /// A monitor's custom CA and client certificates, in PEM format.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub struct OwnCertificates {
+pub struct CustomCertificates {
     /// CAs that are trusted in addition to the agent's system trust store.
     pub authorities: Option<String>,
     /// The client certificate for mTLS.
@@ -44,7 +44,7 @@ pub struct ClientCertificate {
     pub key: Secret,
 }
 
-impl OwnCertificatesDraft {
+impl CustomCertificatesDraft {
     /// Each field name, and whether the field is set.
     pub(super) fn field_presence(&self) -> [(&'static str, bool); 3] {
         let is_set = |text: Option<&str>| text.is_some_and(|text| !text.trim().is_empty());
@@ -57,7 +57,7 @@ impl OwnCertificatesDraft {
     }
 
     /// Validates the certificates and adds all errors to `problems`.
-    pub(super) fn check(&self, problems: &mut Problems) -> OwnCertificates {
+    pub(super) fn check(&self, problems: &mut Problems) -> CustomCertificates {
         let authorities = certificates("tls_ca", self.authorities.as_deref(), problems);
         let certificate = certificates("client_cert", self.certificate.as_deref(), problems);
         let [_, (_, has_certificate), (_, has_key)] = self.field_presence();
@@ -79,14 +79,14 @@ impl OwnCertificatesDraft {
         let key = self.key.as_ref().filter(|_| has_key);
         let key = key.and_then(|key| private_key("client_key", key.expose(), problems));
         let client = certificate.zip(key);
-        OwnCertificates {
+        CustomCertificates {
             authorities,
             client: client.map(|(certificate, key)| ClientCertificate { certificate, key }),
         }
     }
 }
 
-impl OwnCertificates {
+impl CustomCertificates {
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.authorities.is_none() && self.client.is_none()
@@ -235,7 +235,9 @@ mod tests {
         to_pem(&(kind, der.to_vec()))
     }
 
-    fn checked(draft: &OwnCertificatesDraft) -> Result<OwnCertificates, Vec<(String, String)>> {
+    fn checked(
+        draft: &CustomCertificatesDraft,
+    ) -> Result<CustomCertificates, Vec<(String, String)>> {
         let mut problems = Problems::none();
         let own = draft.check(&mut problems);
         let to_pairs = |problems: Problems| {
@@ -257,7 +259,7 @@ mod tests {
             "Bag Attributes\n  friendlyName: x\r\n{key}{one}\r\n   {}",
             two.replace('\n', "\r\n   ")
         );
-        let own = checked(&OwnCertificatesDraft {
+        let own = checked(&CustomCertificatesDraft {
             authorities: Some(both.clone()),
             certificate: Some(both.clone()),
             key: Some(both.into()),
@@ -272,7 +274,7 @@ mod tests {
     #[test]
     fn errors_are_reported_per_file_without_key_material() {
         let encrypted = "-----BEGIN ENCRYPTED PRIVATE KEY-----\nc2VjcmV0\n-----END ENCRYPTED PRIVATE KEY-----\n";
-        let errors = checked(&OwnCertificatesDraft {
+        let errors = checked(&CustomCertificatesDraft {
             authorities: Some(pem(SectionKind::PrivateKey, b"secret")),
             certificate: Some("-----BEGIN CERTIFICATE-----\nc2VjcmV0\n".to_owned()),
             key: Some(encrypted.into()),
@@ -293,7 +295,7 @@ mod tests {
             let headers = "-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00FF\n\n";
             let key = pem(kind, b"secret").replacen("-----\n", headers, 1);
             let both = pem(SectionKind::Certificate, b"one") + &key;
-            let errors = checked(&OwnCertificatesDraft {
+            let errors = checked(&CustomCertificatesDraft {
                 authorities: None,
                 certificate: Some(both.clone()),
                 key: Some(both.into()),
@@ -307,28 +309,28 @@ mod tests {
     #[test]
     fn certificate_and_key_require_each_other_and_have_a_size_limit() {
         let certificate = Some(pem(SectionKind::Certificate, b"one"));
-        let alone = OwnCertificatesDraft {
+        let alone = CustomCertificatesDraft {
             certificate: certificate.clone(),
             ..Default::default()
         };
         assert_eq!(checked(&alone).unwrap_err()[0].0, "client_key");
-        let key = OwnCertificatesDraft {
+        let key = CustomCertificatesDraft {
             key: Some(pem(SectionKind::PrivateKey, b"one").into()),
             ..Default::default()
         };
         assert_eq!(checked(&key).unwrap_err()[0].0, "client_cert");
-        let blank_key = OwnCertificatesDraft {
+        let blank_key = CustomCertificatesDraft {
             key: Some(" ".into()),
             ..alone
         };
         assert_eq!(checked(&blank_key).unwrap_err()[0].0, "client_key");
-        let large = OwnCertificatesDraft {
+        let large = CustomCertificatesDraft {
             authorities: certificate.map(|one| one.repeat(400)),
             ..Default::default()
         };
         assert!(checked(&large).unwrap_err()[0].1.contains("too large"));
         let text = STANDARD.encode([7; 12_200]);
-        let in_one_line = OwnCertificatesDraft {
+        let in_one_line = CustomCertificatesDraft {
             authorities: Some(format!(
                 "-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n"
             )),
@@ -339,7 +341,7 @@ mod tests {
                 .1
                 .contains("too large")
         );
-        let empty = OwnCertificatesDraft {
+        let empty = CustomCertificatesDraft {
             authorities: Some(" \n".to_owned()),
             key: Some("".into()),
             ..Default::default()
@@ -349,7 +351,7 @@ mod tests {
 
     #[test]
     fn the_error_for_an_orphaned_key_names_the_flag_that_removes_it() {
-        let draft = OwnCertificatesDraft {
+        let draft = CustomCertificatesDraft {
             key: Some(pem(SectionKind::PrivateKey, b"one").into()),
             ..Default::default()
         };

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use super::Check;
 use super::address::HostPort;
-use super::certificates::OwnCertificates;
+use super::certificates::CustomCertificates;
 use super::options::{ConnectTo, DegradedLatency, Options, joined, option_names};
 use crate::assertion::{self, Verdict};
 use crate::certificate::ExpiryWarnings;
@@ -25,7 +25,7 @@ use crate::difference::Field;
 use crate::monitor::check_hash::CheckHasher;
 use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::phrase::INSTEAD_OF;
-use crate::problem::InvalidWord;
+use crate::problem::InvalidKeyword;
 use crate::text::excerpt;
 
 mod draft;
@@ -69,7 +69,7 @@ pub struct DnsSpec {
 
 /// A DNS response.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Answered {
+pub struct DnsResponse {
     pub rcode: Rcode,
     /// The records of the queried type.
     pub records: Vec<Data>,
@@ -105,9 +105,9 @@ impl DnsSpec {
 
     /// Evaluates a response and its latency.
     #[must_use]
-    pub fn judge(&self, response: &Answered, latency: Duration) -> Verdict {
+    pub fn evaluate(&self, response: &DnsResponse, latency: Duration) -> Verdict {
         let Err(outcome) = self.check_assertions(response) else {
-            return assertion::judge_latency(&self.options, latency);
+            return assertion::evaluate_latency(&self.options, latency);
         };
         let line = |expected: &ExpectedRecord| {
             let is_met = response.records.iter().any(|data| expected.is_met_by(data));
@@ -132,7 +132,7 @@ impl DnsSpec {
     }
 
     /// Returns the outcome of the first failed assertion.
-    fn check_assertions(&self, response: &Answered) -> Result<(), Outcome> {
+    fn check_assertions(&self, response: &DnsResponse) -> Result<(), Outcome> {
         let name = &self.name;
         let down = |code, text: String| Err(Outcome::Down(Reason::new(code, text)));
         let records = &response.records;
@@ -193,7 +193,7 @@ impl Check for DnsSpec {
         )
     }
 
-    fn needs(&self) -> Vec<&'static str> {
+    fn required_capabilities(&self) -> Vec<&'static str> {
         let hostname = self.named_server.as_ref().map(|_| SERVER_HOSTNAME);
         std::iter::once("dns").chain(hostname).collect()
     }
@@ -206,7 +206,7 @@ impl Check for DnsSpec {
         None
     }
 
-    fn own_certificates(&self) -> Option<&OwnCertificates> {
+    fn custom_certificates(&self) -> Option<&CustomCertificates> {
         None
     }
 
@@ -255,9 +255,9 @@ crate::keyword_enum! {
 }
 
 impl FromStr for Transport {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        Self::from_name(&text.trim().to_ascii_lowercase()).ok_or_else(|| InvalidWord {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
+        Self::from_name(&text.trim().to_ascii_lowercase()).ok_or_else(|| InvalidKeyword {
             value: excerpt(text),
             allowed: "udp or tcp",
         })
@@ -295,11 +295,11 @@ impl fmt::Display for Rcode {
 }
 
 impl FromStr for Rcode {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
         let is_match = |code: &Self| code.to_string().eq_ignore_ascii_case(text.trim());
         let mut known = (0..).take(Self::NAMES.len()).map(Self);
-        known.find(is_match).ok_or_else(|| InvalidWord {
+        known.find(is_match).ok_or_else(|| InvalidKeyword {
             value: excerpt(text),
             allowed: "NOERROR, FORMERR, SERVFAIL, NXDOMAIN, NOTIMP or REFUSED",
         })

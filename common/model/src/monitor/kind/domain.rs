@@ -8,10 +8,10 @@ use url::{Host, Url};
 
 use super::Check;
 use super::address::HostName;
-use super::certificates::OwnCertificates;
+use super::certificates::CustomCertificates;
 use super::http::{Header, HttpDraft, HttpSpec};
 use super::min_validity::{DOMAIN_CAPABILITY, MinValidity};
-use super::options::{self, DegradedLatency, Options, OptionsDraft, SpeaksTls};
+use super::options::{self, DegradedLatency, Options, OptionsDraft, UsesTls};
 use crate::address::AddressPolicy;
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
@@ -55,7 +55,7 @@ impl DomainSpec {
         });
         request.ip = self.options.ip;
         request.insecure = self.options.insecure;
-        request.own.clone_from(&self.options.own);
+        request.certificates.clone_from(&self.options.certificates);
         request
     }
 
@@ -63,7 +63,11 @@ impl DomainSpec {
     /// one monitor did not verify is never used by another that would have.
     #[must_use]
     pub fn cache_key(request: &HttpSpec) -> String {
-        let authorities = request.own.authorities.as_deref().unwrap_or_default();
+        let authorities = request
+            .certificates
+            .authorities
+            .as_deref()
+            .unwrap_or_default();
         let authorities = identity::h(authorities.as_bytes());
         let (url, ip, insecure) = (&request.url, request.ip.as_str(), request.insecure);
         format!("{url} {ip} {insecure} {authorities:x}")
@@ -97,7 +101,7 @@ impl Check for DomainSpec {
         self.name.clone()
     }
 
-    fn needs(&self) -> Vec<&'static str> {
+    fn required_capabilities(&self) -> Vec<&'static str> {
         let min_validity = self.min_validity.map(|_| DOMAIN_CAPABILITY);
         std::iter::once(self.as_str()).chain(min_validity).collect()
     }
@@ -110,8 +114,8 @@ impl Check for DomainSpec {
         Some(&self.expiry_warn)
     }
 
-    fn own_certificates(&self) -> Option<&OwnCertificates> {
-        Some(&self.options.own)
+    fn custom_certificates(&self) -> Option<&CustomCertificates> {
+        Some(&self.options.certificates)
     }
 
     fn update_hash(&self, fields: &mut CheckHasher) {
@@ -127,7 +131,7 @@ impl Check for DomainSpec {
 
     fn fields(&self) -> Vec<Field> {
         let url = self.rdap_url.as_ref().map_or("", Url::as_str);
-        let [tls_ca, ..] = self.options.own.fields(["domain.tls_ca", "", ""]);
+        let [tls_ca, ..] = self.options.certificates.fields(["domain.tls_ca", "", ""]);
         vec![
             Field::new("domain.name", self.target()),
             Field::new("domain.expiry_warn", options::warnings(&self.expiry_warn)),
@@ -206,12 +210,12 @@ impl DomainDraft {
     }
 
     fn check_options(&self, problems: &mut Problems) -> Options {
-        let options = self.options.check(SpeaksTls::Always, None, problems);
+        let options = self.options.check(UsesTls::Always, None, problems);
         let supported = Options {
             ip: options.ip,
             insecure: options.insecure,
-            own: OwnCertificates {
-                authorities: options.own.authorities.clone(),
+            certificates: CustomCertificates {
+                authorities: options.certificates.authorities.clone(),
                 client: None,
             },
             ..Options::default()

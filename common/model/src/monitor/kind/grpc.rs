@@ -5,7 +5,7 @@ use super::address::tls_request::TlsRequest;
 use super::address::{AddressUse, HostPort};
 use super::check_address;
 use super::http::{Header, parts};
-use super::options::{Options, OptionsDraft, SpeaksTls};
+use super::options::{Options, OptionsDraft, UsesTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
@@ -84,7 +84,7 @@ impl GrpcDraft {
         for header in &headers {
             check_metadata(header, bearer.is_some(), &mut problems);
         }
-        let tls = SpeaksTls::chosen(over_tls);
+        let tls = UsesTls::chosen(over_tls);
         let options = self.options.check(tls, policy, &mut problems);
         let Some(address) = address else {
             return Err(problems);
@@ -164,7 +164,7 @@ impl ServerCheck for GrpcSpec {
         }
     }
 
-    fn own_needs(&self) -> Vec<&'static str> {
+    fn specific_capabilities(&self) -> Vec<&'static str> {
         let has_metadata = !self.headers.is_empty() || self.bearer.is_some();
         Vec::from_iter(has_metadata.then_some(METADATA))
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use url::{Host, Url};
 
-use super::certificates::OwnCertificates;
+use super::certificates::CustomCertificates;
 use super::options::{self, joined, thresholds};
 use super::{Check, MinValidity, Options, ProxyProtocol};
 use crate::assertion::{JsonAssertion, Pattern};
@@ -21,7 +21,7 @@ use crate::monitor::StatusSet;
 use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
 use crate::monitor::misread_login::{MISREAD_LOGIN, has_misread_login};
-use crate::problem::InvalidWord;
+use crate::problem::InvalidKeyword;
 use crate::redact::{self, Secret};
 use crate::text::excerpt;
 
@@ -76,7 +76,7 @@ pub struct HttpSpec {
     /// How long before the certificate expires to send warnings.
     pub cert_warn: ExpiryWarnings,
     /// Custom CA and client certificates.
-    pub own: OwnCertificates,
+    pub certificates: CustomCertificates,
     extras: Option<Box<HttpExtras>>,
 }
 
@@ -104,7 +104,7 @@ impl HttpSpec {
             max_latency: None,
             degraded_latency: None,
             cert_warn: ExpiryWarnings::default(),
-            own: OwnCertificates::default(),
+            certificates: CustomCertificates::default(),
             extras: None,
         }
     }
@@ -130,7 +130,7 @@ impl HttpSpec {
             connect_to: self.connect_to,
             cert_warn: self.cert_warn.clone(),
             cert_min_validity: self.cert_min_validity(),
-            own: self.own.clone(),
+            certificates: self.certificates.clone(),
             resolver: self.extras().resolver.map(Box::new),
         }
     }
@@ -192,15 +192,15 @@ impl Check for HttpSpec {
         redact::url(&self.url)
     }
 
-    fn needs(&self) -> Vec<&'static str> {
+    fn required_capabilities(&self) -> Vec<&'static str> {
         let connect_to = self.connect_to.map(|_| CONNECT_TO);
-        let own = (!self.own.is_empty()).then_some(OWN_CERTIFICATES);
+        let own = (!self.certificates.is_empty()).then_some(OWN_CERTIFICATES);
         let is_extended = self.json.iter().any(JsonAssertion::has_extended_operator);
-        let needs = [connect_to, own, is_extended.then_some(JSON_OPERATORS)];
-        needs
+        let required_capabilities = [connect_to, own, is_extended.then_some(JSON_OPERATORS)];
+        required_capabilities
             .into_iter()
             .flatten()
-            .chain(self.extras().needs())
+            .chain(self.extras().required_capabilities())
             .collect()
     }
 
@@ -216,8 +216,8 @@ impl Check for HttpSpec {
         self.extras().cert_min_validity
     }
 
-    fn own_certificates(&self) -> Option<&OwnCertificates> {
-        Some(&self.own)
+    fn custom_certificates(&self) -> Option<&CustomCertificates> {
+        Some(&self.certificates)
     }
 
     fn update_hash(&self, fields: &mut CheckHasher) {
@@ -268,7 +268,7 @@ impl Check for HttpSpec {
         if let Some(connect_to) = self.connect_to {
             fields.text(48, &connect_to.to_string());
         }
-        self.own.update_hash(fields, 49);
+        self.certificates.update_hash(fields, 49);
         self.extras().update_hash(fields);
     }
 
@@ -311,7 +311,7 @@ impl Check for HttpSpec {
             Field::new("http.cert_warn", options::warnings(&self.cert_warn)),
         ];
         let own = ["http.tls_ca", "http.client_cert", "http.client_key"];
-        fields.extend(self.own.fields(own));
+        fields.extend(self.certificates.fields(own));
         fields.extend(self.extras().fields());
         fields
     }
@@ -403,15 +403,15 @@ impl Default for Method {
 }
 
 impl FromStr for Method {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
         let word = text.trim().to_ascii_uppercase();
         let letters = (1..=Self::LENGTH_MAX).contains(&word.len())
             && word.bytes().all(|b| b.is_ascii_uppercase());
         if letters && word != "CONNECT" {
             Ok(Self(word))
         } else {
-            Err(InvalidWord {
+            Err(InvalidKeyword {
                 value: excerpt(text),
                 allowed: "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS or another method",
             })

@@ -3,7 +3,7 @@
 use super::address::tls_request::TlsRequest;
 use super::address::{AddressUse, HostPort};
 use super::check_address;
-use super::options::{Options, OptionsDraft, SpeaksTls};
+use super::options::{Options, OptionsDraft, UsesTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
@@ -116,11 +116,11 @@ impl MailDraft {
         let mut problems = Problems::none();
         let (starttls, over_tls) = self.requested_tls();
         let (tls, speaks_tls) = match (over_tls, starttls) {
-            (true, _) => (MailTls::Implicit, SpeaksTls::Chosen),
-            (false, true) => (MailTls::StartTls, SpeaksTls::Chosen),
+            (true, _) => (MailTls::Implicit, UsesTls::Chosen),
+            (false, true) => (MailTls::StartTls, UsesTls::Chosen),
             (false, false) => (
                 MailTls::None,
-                SpeaksTls::Disabled("add --starttls or --over-tls"),
+                UsesTls::Disabled("add --starttls or --over-tls"),
             ),
         };
         let usage = AddressUse::tcp(tls != MailTls::None)
@@ -268,7 +268,7 @@ mod tests {
         for (protocol, name) in [(Smtp, "smtp"), (Imap, "imap"), (Pop3, "pop3")] {
             for flags in ["", "starttls", "over_tls"] {
                 let spec = draft(protocol, "mx:1", flags).check(None).unwrap();
-                assert_eq!(spec.needs(), [name]);
+                assert_eq!(spec.required_capabilities(), [name]);
                 assert_eq!(spec.expiry_warnings().is_none(), flags.is_empty());
             }
         }

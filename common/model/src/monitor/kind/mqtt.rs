@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::address::HostPort;
 use super::escaped::{Escaped, check_expect};
-use super::options::{Options, OptionsDraft, SpeaksTls};
+use super::options::{Options, OptionsDraft, UsesTls};
 use super::server::{Names, ServerCheck, names};
 use super::server_url::{Scheme, ServerUrl, UrlSyntax};
 use crate::address::AddressPolicy;
@@ -93,7 +93,7 @@ impl MqttDraft {
         );
         let subscription = self.check_subscription(&mut problems);
         let uses_tls = url.as_ref().is_none_or(|url| url.scheme.tls);
-        let tls = SpeaksTls::in_url(uses_tls, "use mqtts://");
+        let tls = UsesTls::in_url(uses_tls, "use mqtts://");
         let options = self.options.check(tls, policy, &mut problems);
         let Some(url) = url else {
             return Err(problems);

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use url::{Origin, Url};
 
 use super::http::DegradedLatency;
-use super::{Check, HttpSpec, MinValidity, Options, OwnCertificates};
+use super::{Check, CustomCertificates, HttpSpec, MinValidity, Options};
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
 use crate::monitor::check_hash::CheckHasher;
@@ -146,8 +146,8 @@ impl Check for MultistepSpec {
         self.base.target()
     }
 
-    fn needs(&self) -> Vec<&'static str> {
-        [vec![self.as_str()], self.base.needs()].concat()
+    fn required_capabilities(&self) -> Vec<&'static str> {
+        [vec![self.as_str()], self.base.required_capabilities()].concat()
     }
 
     fn degraded_latency(&self) -> Option<DegradedLatency> {
@@ -162,8 +162,8 @@ impl Check for MultistepSpec {
         self.base.cert_min_validity()
     }
 
-    fn own_certificates(&self) -> Option<&OwnCertificates> {
-        self.base.own_certificates()
+    fn custom_certificates(&self) -> Option<&CustomCertificates> {
+        self.base.custom_certificates()
     }
 
     fn update_hash(&self, hasher: &mut CheckHasher) {

@@ -198,7 +198,7 @@ impl OAuth {
         request.body = Some(form.finish());
         request.follow_redirects = 0;
         request.insecure = target.insecure;
-        request.own = target.own.clone();
+        request.certificates = target.certificates.clone();
         // Not by origin, because a WebSocket target has a different scheme.
         let is_same_server = self.token_url.host() == target.url.host()
             && self.token_url.port_or_known_default() == target.url.port_or_known_default();

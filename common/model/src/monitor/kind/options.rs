@@ -11,7 +11,7 @@ use std::time::Duration;
 use url::Host;
 
 use super::address::HostPort;
-use super::certificates::{OwnCertificates, OwnCertificatesDraft};
+use super::certificates::{CustomCertificates, CustomCertificatesDraft};
 use super::min_validity::{CERTIFICATE_CAPABILITY, MinValidity};
 use super::resolver::{self, CustomResolver};
 use crate::address::AddressPolicy;
@@ -21,7 +21,7 @@ use crate::duration;
 use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
 use crate::monitor::draft::bounds::whole_millis;
-use crate::problem::{InvalidWord, Problems};
+use crate::problem::{InvalidKeyword, Problems};
 use crate::text::excerpt;
 
 /// Unvalidated options. Empty strings, empty lists and zero durations count as absent.
@@ -40,7 +40,7 @@ pub struct OptionsDraft {
     pub cert_warn: Option<Vec<Duration>>,
     pub cert_min_validity: Option<Duration>,
     /// `--tls-ca`, `--client-cert`, `--client-key`.
-    pub own: OwnCertificatesDraft,
+    pub certificates: CustomCertificatesDraft,
 }
 
 /// Validated options. The TLS options are set only if the check uses TLS.
@@ -62,12 +62,12 @@ pub struct Options {
     /// The check fails if the server's certificate expires sooner than this.
     pub cert_min_validity: Option<MinValidity>,
     /// Custom CA and client certificates.
-    pub own: OwnCertificates,
+    pub certificates: CustomCertificates,
 }
 
 /// Whether a check uses TLS, and therefore accepts the TLS options.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum SpeaksTls {
+pub enum UsesTls {
     /// The check type always uses TLS.
     Always,
     /// TLS is optional and enabled.
@@ -80,7 +80,7 @@ pub enum SpeaksTls {
     Never,
 }
 
-impl SpeaksTls {
+impl UsesTls {
     /// For a check whose URL selects TLS. `remedy` describes how to select it.
     #[must_use]
     pub const fn in_url(uses_tls: bool, remedy: &'static str) -> Self {
@@ -106,7 +106,7 @@ impl OptionsDraft {
     /// Validates the options and adds all errors to `problems`.
     pub(super) fn check(
         &self,
-        tls: SpeaksTls,
+        tls: UsesTls,
         policy: Option<&AddressPolicy>,
         problems: &mut Problems,
     ) -> Options {
@@ -124,7 +124,7 @@ impl OptionsDraft {
         let cert_min_validity =
             MinValidity::check("cert_min_validity", self.cert_min_validity, problems);
         let enable_tls = match tls {
-            SpeaksTls::Always | SpeaksTls::Chosen => {
+            UsesTls::Always | UsesTls::Chosen => {
                 return Options {
                     insecure: self.insecure.unwrap_or_default(),
                     connect_to: connect_to(self.connect_to.as_deref(), ip, policy, problems),
@@ -134,13 +134,13 @@ impl OptionsDraft {
                         problems,
                     ),
                     cert_min_validity,
-                    own: self.own.check(problems),
+                    certificates: self.certificates.check(problems),
                     ..options
                 };
             }
-            SpeaksTls::NotChosen => Some("add --over-tls"),
-            SpeaksTls::Disabled(remedy) => Some(remedy),
-            SpeaksTls::Never => None,
+            UsesTls::NotChosen => Some("add --over-tls"),
+            UsesTls::Disabled(remedy) => Some(remedy),
+            UsesTls::Never => None,
         };
         let tls_options = [
             ("insecure", self.insecure == Some(true)),
@@ -148,7 +148,9 @@ impl OptionsDraft {
             ("cert_warn", self.has_cert_warn()),
             ("cert_min_validity", cert_min_validity.is_some()),
         ];
-        let tls_options = tls_options.into_iter().chain(self.own.field_presence());
+        let tls_options = tls_options
+            .into_iter()
+            .chain(self.certificates.field_presence());
         for (field, _) in tls_options.filter(|(_, is_set)| *is_set) {
             let remedy = match enable_tls {
                 Some(enable_tls) => format!(
@@ -221,12 +223,12 @@ impl Options {
     }
 
     /// The capabilities that an agent needs in addition to the check type.
-    pub(super) fn needs(&self) -> Vec<&'static str> {
-        let needs = [
+    pub(super) fn required_capabilities(&self) -> Vec<&'static str> {
+        let required_capabilities = [
             self.resolver.as_ref().map(|_| resolver::CAPABILITY),
             self.cert_min_validity.map(|_| CERTIFICATE_CAPABILITY),
         ];
-        needs.into_iter().flatten().collect()
+        required_capabilities.into_iter().flatten().collect()
     }
 
     /// Adds the options that determine which server is reached.
@@ -260,7 +262,7 @@ impl Options {
         if let Some(connect_to) = self.connect_to {
             fields.text(105, &connect_to.to_string());
         }
-        self.own.update_hash(fields, 106);
+        self.certificates.update_hash(fields, 106);
         if let Some(resolver) = &self.resolver {
             fields.text(110, &resolver.to_string());
         }
@@ -295,7 +297,7 @@ impl Options {
             Field::new(cert_warn, warnings(&self.cert_warn)),
             MinValidity::field(cert_min_validity, self.cert_min_validity),
         ];
-        fields.extend(self.own.fields(own));
+        fields.extend(self.certificates.fields(own));
         fields
     }
 }
@@ -304,7 +306,7 @@ pub(super) fn ip_family(input: Option<&str>, problems: &mut Problems) -> IpFamil
     let Some(text) = input else {
         return IpFamily::default();
     };
-    text.trim().parse().unwrap_or_else(|error: InvalidWord| {
+    text.trim().parse().unwrap_or_else(|error: InvalidKeyword| {
         problems.add("ip", error.to_string(), "");
         IpFamily::default()
     })
@@ -368,7 +370,10 @@ pub(super) fn expiry_warnings(
 
 /// Formats the expiry thresholds in their input syntax.
 pub(super) fn warnings(configured: &ExpiryWarnings) -> String {
-    joined(",", configured.given().into_iter().map(duration::format))
+    joined(
+        ",",
+        configured.configured().into_iter().map(duration::format),
+    )
 }
 
 /// Trims an optional value, and treats an empty string as absent.
@@ -480,8 +485,8 @@ impl fmt::Display for ConnectTo {
 }
 
 impl FromStr for ConnectTo {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
         let bare = text
             .strip_prefix('[')
             .and_then(|text| text.strip_suffix(']'));
@@ -493,7 +498,7 @@ impl FromStr for ConnectTo {
                 ip: address.ip(),
                 port: Some(address.port()),
             }),
-            Ok(_) | Err(_) => Err(InvalidWord {
+            Ok(_) | Err(_) => Err(InvalidKeyword {
                 value: excerpt(text),
                 allowed: "an IP address with an optional port",
             }),
@@ -525,9 +530,9 @@ impl IpFamily {
 }
 
 impl FromStr for IpFamily {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        Self::from_name(text).ok_or_else(|| InvalidWord {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
+        Self::from_name(text).ok_or_else(|| InvalidKeyword {
             value: excerpt(text),
             allowed: "any, 4 or 6",
         })

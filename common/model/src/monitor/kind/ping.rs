@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use super::Check;
 use super::address::HostName;
-use super::certificates::OwnCertificates;
-use super::options::{self, DegradedLatency, Options, OptionsDraft, SpeaksTls, option_names};
+use super::certificates::CustomCertificates;
+use super::options::{self, DegradedLatency, Options, OptionsDraft, UsesTls, option_names};
 use crate::address::AddressPolicy;
 use crate::assertion::{self, Verdict};
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
 use crate::monitor::check_hash::CheckHasher;
 use crate::outcome::{Outcome, Reason, ReasonCode};
-use crate::plural::counted;
+use crate::plural::pluralize;
 use crate::problem::Problems;
 use crate::text::excerpt;
 
@@ -42,11 +42,11 @@ pub struct PingSpec {
 impl PingSpec {
     /// Evaluates a check from the round-trip times of its replies.
     #[must_use]
-    pub fn judge(&self, round_trips: &[Duration]) -> Verdict {
+    pub fn evaluate(&self, round_trips: &[Duration]) -> Verdict {
         let sent = usize::from(self.packets);
         let lost = sent.saturating_sub(round_trips.len());
         if Percent::of(lost, sent) > self.max_loss {
-            let text = format!("{lost} of {} lost", counted(sent, "packet"));
+            let text = format!("{lost} of {} lost", pluralize(sent, "packet"));
             let summary = format!("max_loss {}: failed, {text}", self.max_loss);
             return Verdict {
                 outcome: Outcome::Down(Reason::new(ReasonCode::PingLoss, text)),
@@ -54,7 +54,7 @@ impl PingSpec {
                 hint: String::new(),
             };
         }
-        assertion::judge_latency(&self.options, mean(round_trips))
+        assertion::evaluate_latency(&self.options, mean(round_trips))
     }
 }
 
@@ -83,8 +83,8 @@ impl Check for PingSpec {
         self.host.to_string()
     }
 
-    fn needs(&self) -> Vec<&'static str> {
-        [vec![CAPABILITY], self.options.needs()].concat()
+    fn required_capabilities(&self) -> Vec<&'static str> {
+        [vec![CAPABILITY], self.options.required_capabilities()].concat()
     }
 
     fn degraded_latency(&self) -> Option<DegradedLatency> {
@@ -95,7 +95,7 @@ impl Check for PingSpec {
         None
     }
 
-    fn own_certificates(&self) -> Option<&OwnCertificates> {
+    fn custom_certificates(&self) -> Option<&CustomCertificates> {
         None
     }
 
@@ -141,9 +141,7 @@ impl PingDraft {
         const HOST: &str = "host";
         let mut problems = Problems::none();
         let host = HostName::check(HOST, self.host.as_deref(), &mut problems);
-        let options = self
-            .options
-            .check(SpeaksTls::Never, addresses, &mut problems);
+        let options = self.options.check(UsesTls::Never, addresses, &mut problems);
         let packets = self.check_packets(&mut problems);
         let max_loss = self.check_max_loss(&mut problems);
         let Some(host) = host else {
@@ -338,7 +336,7 @@ mod tests {
                 max_loss: Some(max_loss.to_owned()),
                 ..ping_draft("example.com")
             });
-            let outcome = spec.judge(&millis(&vec![10; replies])).outcome;
+            let outcome = spec.evaluate(&millis(&vec![10; replies])).outcome;
             assert_eq!(
                 outcome.is_down(),
                 is_down,
@@ -351,7 +349,7 @@ mod tests {
     fn latency_limits_apply_to_the_mean_round_trip_time() {
         let mut draft = ping_draft("example.com");
         draft.options.max_latency = Some(Duration::from_millis(30));
-        let evaluate = |trips: &[u64]| spec(draft.clone()).judge(&millis(trips)).outcome;
+        let evaluate = |trips: &[u64]| spec(draft.clone()).evaluate(&millis(trips)).outcome;
         assert_eq!(evaluate(&[10, 10, 70]), Outcome::Up);
         let slow = evaluate(&[10, 10, 71]);
         let code = slow.reason().map(|reason| reason.code);

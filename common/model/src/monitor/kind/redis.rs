@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::address::HostPort;
-use super::options::{Options, OptionsDraft, SpeaksTls};
+use super::options::{Options, OptionsDraft, UsesTls};
 use super::server::{Names, ServerCheck, names};
 use super::server_url::{Scheme, ServerUrl, UrlSyntax};
 use crate::address::AddressPolicy;
@@ -82,7 +82,7 @@ impl RedisDraft {
             }),
         };
         let uses_tls = url.as_ref().is_none_or(|url| url.scheme.tls);
-        let tls = SpeaksTls::in_url(uses_tls, "use rediss://");
+        let tls = UsesTls::in_url(uses_tls, "use rediss://");
         let options = self.options.check(tls, policy, &mut problems);
         let Some(url) = url else {
             return Err(problems);

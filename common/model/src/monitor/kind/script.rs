@@ -9,8 +9,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::Check;
-use super::certificates::OwnCertificates;
-use super::options::{self, DegradedLatency, IpFamily, Options, OptionsDraft, SpeaksTls};
+use super::certificates::CustomCertificates;
+use super::options::{self, DegradedLatency, IpFamily, Options, OptionsDraft, UsesTls};
 use crate::address::AddressPolicy;
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
@@ -84,7 +84,7 @@ impl ScriptDraft {
         if password.as_ref().is_some_and(|it| !is_value(it.expose())) {
             problems.add("password", "the password is not valid", value_remedy());
         }
-        let options = self.options.check(SpeaksTls::Never, None, &mut problems);
+        let options = self.options.check(UsesTls::Never, None, &mut problems);
         self.options.reject_resolver("remove it", &mut problems);
         if options.ip != IpFamily::Any {
             problems.add("ip", "this check type has no IP version", "remove it");
@@ -180,7 +180,7 @@ impl Check for ScriptSpec {
         self.name().to_owned()
     }
 
-    fn needs(&self) -> Vec<&'static str> {
+    fn required_capabilities(&self) -> Vec<&'static str> {
         vec![CAPABILITY]
     }
 
@@ -192,7 +192,7 @@ impl Check for ScriptSpec {
         None
     }
 
-    fn own_certificates(&self) -> Option<&OwnCertificates> {
+    fn custom_certificates(&self) -> Option<&CustomCertificates> {
         None
     }
 

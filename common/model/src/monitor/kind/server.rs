@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::address::HostPort;
-use super::certificates::OwnCertificates;
+use super::certificates::CustomCertificates;
 use super::options::{DegradedLatency, OptionNames, Options};
 use super::{Check, MinValidity};
 use crate::certificate::ExpiryWarnings;
@@ -54,7 +54,7 @@ pub trait ServerCheck {
     }
 
     /// The capabilities that an agent needs in addition to the check type.
-    fn own_needs(&self) -> Vec<&'static str> {
+    fn specific_capabilities(&self) -> Vec<&'static str> {
         Vec::new()
     }
 
@@ -86,11 +86,11 @@ impl<T: ServerCheck> Check for T {
         self.display_target()
     }
 
-    fn needs(&self) -> Vec<&'static str> {
-        let mut needs = vec![self.names().check_type];
-        needs.extend(self.own_needs());
-        needs.extend(self.options().needs());
-        needs
+    fn required_capabilities(&self) -> Vec<&'static str> {
+        let mut required_capabilities = vec![self.names().check_type];
+        required_capabilities.extend(self.specific_capabilities());
+        required_capabilities.extend(self.options().required_capabilities());
+        required_capabilities
     }
 
     fn degraded_latency(&self) -> Option<DegradedLatency> {
@@ -105,8 +105,8 @@ impl<T: ServerCheck> Check for T {
         self.options().cert_min_validity
     }
 
-    fn own_certificates(&self) -> Option<&OwnCertificates> {
-        self.uses_tls().then(|| &self.options().own)
+    fn custom_certificates(&self) -> Option<&CustomCertificates> {
+        self.uses_tls().then(|| &self.options().certificates)
     }
 
     fn update_hash(&self, hasher: &mut CheckHasher) {

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::address::HostPort;
-use super::options::{Options, OptionsDraft, SpeaksTls};
+use super::options::{Options, OptionsDraft, UsesTls};
 use super::server::{Names, ServerCheck, names};
 use super::server_url::{Scheme, ServerUrl, UrlSyntax};
 use crate::address::AddressPolicy;
@@ -127,7 +127,7 @@ impl SqlDraft {
         let expected = self.expect_value.as_deref();
         let expect_value = check_text("expect_value", expected, SqlSpec::VALUE_MAX, &mut problems);
         let uses_tls = ssl_mode != SslMode::Disable;
-        let tls = SpeaksTls::in_url(uses_tls, "remove sslmode=disable from the URL");
+        let tls = UsesTls::in_url(uses_tls, "remove sslmode=disable from the URL");
         let options = self.options.check(tls, policy, &mut problems);
         let Some(url) = url else {
             return Err(problems);
@@ -239,7 +239,7 @@ impl ServerCheck for SqlSpec {
         if self.ssl_mode.has_fallback() && self.url.ignores_tls_parameter() {
             warnings.push("TLS is optional unless the URL has sslmode=require".to_owned());
         }
-        if self.options.own.authorities.is_some() && !self.ssl_mode.verifies() {
+        if self.options.certificates.authorities.is_some() && !self.ssl_mode.verifies() {
             warnings.push(format!(
                 "`tls_ca` has no effect because sslmode={} does not verify the certificate; add \
                  sslmode=verify-full to the URL",

@@ -3,7 +3,7 @@
 use super::address::{AddressUse, HostPort};
 use super::check_address;
 use super::escaped::{Escaped, check_expect};
-use super::options::{Options, OptionsDraft, SpeaksTls};
+use super::options::{Options, OptionsDraft, UsesTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
@@ -51,7 +51,7 @@ impl SshDraft {
         );
         let address = check_address(address, usage, &self.options, policy, &mut problems);
         let expect = check_expect(self.expect.as_deref(), &mut problems);
-        let options = self.options.check(SpeaksTls::Never, policy, &mut problems);
+        let options = self.options.check(UsesTls::Never, policy, &mut problems);
         let Some(address) = address else {
             return Err(problems);
         };
@@ -111,7 +111,7 @@ mod tests {
         };
         let spec = check("ssh://git@example.com").unwrap();
         assert_eq!(spec.target(), "example.com:22");
-        assert_eq!(spec.needs(), ["ssh"]);
+        assert_eq!(spec.required_capabilities(), ["ssh"]);
         let error = check("bastion").unwrap_err().to_string();
         assert!(error.contains("such as bastion:22"), "{error}");
     }

@@ -4,7 +4,7 @@ use super::address::tls_request::TlsRequest;
 use super::address::{AddressUse, HostPort};
 use super::check_address;
 use super::escaped::{Escaped, check_expect, check_send};
-use super::options::{Options, OptionsDraft, SpeaksTls};
+use super::options::{Options, OptionsDraft, UsesTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
@@ -62,7 +62,7 @@ impl TcpDraft {
         );
         let send = check_send(self.send.as_deref(), &mut problems);
         let expect = check_expect(self.expect.as_deref(), &mut problems);
-        let tls = SpeaksTls::chosen(over_tls);
+        let tls = UsesTls::chosen(over_tls);
         let options = self.options.check(tls, policy, &mut problems);
         let Some(address) = address else {
             return Err(problems);
@@ -129,7 +129,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::monitor::{Check, OwnCertificatesDraft};
+    use crate::monitor::{Check, CustomCertificatesDraft};
 
     fn draft(address: &str) -> TcpDraft {
         TcpDraft {
@@ -152,9 +152,9 @@ mod tests {
                 connect_to: Some("192.0.2.1".to_owned()),
                 cert_warn: Some(vec![Duration::from_secs(86_400)]),
                 cert_min_validity: Some(Duration::from_hours(72)),
-                own: OwnCertificatesDraft {
+                certificates: CustomCertificatesDraft {
                     authorities: Some("-----BEGIN".to_owned()),
-                    ..OwnCertificatesDraft::default()
+                    ..CustomCertificatesDraft::default()
                 },
             },
             ..draft("db")

@@ -4,7 +4,7 @@
 use super::address::tls_request::TLS_SCHEMES;
 use super::address::{AddressUse, HostPort};
 use super::check_address;
-use super::options::{Options, OptionsDraft, SpeaksTls};
+use super::options::{Options, OptionsDraft, UsesTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
@@ -48,7 +48,7 @@ impl TlsDraft {
             policy,
             &mut problems,
         );
-        let options = self.options.check(SpeaksTls::Always, policy, &mut problems);
+        let options = self.options.check(UsesTls::Always, policy, &mut problems);
         let Some(address) = address else {
             return Err(problems);
         };

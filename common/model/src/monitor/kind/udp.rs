@@ -3,7 +3,7 @@
 use super::address::{AddressUse, HostPort};
 use super::check_address;
 use super::escaped::{Escaped, check_expect, check_send};
-use super::options::{Options, OptionsDraft, SpeaksTls};
+use super::options::{Options, OptionsDraft, UsesTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
@@ -54,7 +54,7 @@ impl UdpDraft {
             problems.add("send", "a UDP check needs data to send", remedy);
         }
         let expect = check_expect(self.expect.as_deref(), &mut problems);
-        let options = self.options.check(SpeaksTls::Never, policy, &mut problems);
+        let options = self.options.check(UsesTls::Never, policy, &mut problems);
         let (Some(address), Some(send)) = (address, send) else {
             return Err(problems);
         };
@@ -117,7 +117,12 @@ mod tests {
 
     #[test]
     fn a_udp_address_and_data_are_required() {
-        assert_eq!(check("udp://game:27960", "x").unwrap().needs(), ["udp"]);
+        assert_eq!(
+            check("udp://game:27960", "x")
+                .unwrap()
+                .required_capabilities(),
+            ["udp"]
+        );
         for (address, send, fix) in [
             ("game:1", "", "--send"),
             ("tcp://game:1", "x", "use game:1"),

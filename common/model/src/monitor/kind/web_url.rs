@@ -5,7 +5,7 @@ use url::Url;
 use crate::monitor::web_login_defect;
 use crate::problem::Problems;
 use crate::redact;
-use crate::text::{Lookalike, is_pasted};
+use crate::text::{Lookalike, is_paste_artifact};
 
 /// Maximum length of a new URL after percent-encoding, in bytes.
 pub(in crate::monitor) const URL_MAX: usize = 4096;
@@ -75,7 +75,7 @@ impl Schemes {
             let message = format!("the URL is too long ({} bytes)", text.len());
             return Err((message, format!("use at most {URL_MAX} bytes")));
         }
-        if let Some((at, unseen)) = Lookalike::first_unseen(text) {
+        if let Some((at, unseen)) = Lookalike::first_invisible(text) {
             // It would be percent-encoded, so the check would request a different page.
             let message = format!("the URL contains {unseen} at position {}", at + 1);
             return Err((message, unseen.remedy()));
@@ -85,7 +85,7 @@ impl Schemes {
             rejected => rejected,
         };
         let shown = redact::url_like(text);
-        let bare = text.trim_matches(|c| is_pasted(c) || matches!(c, '<' | '>'));
+        let bare = text.trim_matches(|c| is_paste_artifact(c) || matches!(c, '<' | '>'));
         let address = || redact::url_like(self.without_scheme(bare));
         let Self { plain, secure, .. } = self;
         Err(match parsed {

@@ -6,7 +6,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use super::address::HostPort;
-use super::certificates::OwnCertificates;
+use super::certificates::CustomCertificates;
 use super::escaped::{Escaped, check_expect, check_send};
 use super::http::{HttpDraft, HttpSpec};
 use super::oauth::OAuthDraft;
@@ -178,8 +178,8 @@ impl Check for WsSpec {
         self.request.target()
     }
 
-    fn needs(&self) -> Vec<&'static str> {
-        [vec![self.as_str()], self.request.needs()].concat()
+    fn required_capabilities(&self) -> Vec<&'static str> {
+        [vec![self.as_str()], self.request.required_capabilities()].concat()
     }
 
     fn degraded_latency(&self) -> Option<DegradedLatency> {
@@ -194,9 +194,9 @@ impl Check for WsSpec {
         self.request.cert_min_validity()
     }
 
-    fn own_certificates(&self) -> Option<&OwnCertificates> {
+    fn custom_certificates(&self) -> Option<&CustomCertificates> {
         // Also without TLS, because they apply to the token request.
-        self.request.own_certificates()
+        self.request.custom_certificates()
     }
 
     fn update_hash(&self, hasher: &mut CheckHasher) {
@@ -247,7 +247,7 @@ mod tests {
         assert_eq!(spec.address.to_string(), "chat.example:443");
         assert_eq!(spec.request.basic.as_ref().unwrap().user, "me");
         assert!(!format!("{spec:?}").contains("canary"));
-        assert_eq!(spec.needs(), ["ws"]);
+        assert_eq!(spec.required_capabilities(), ["ws"]);
         // Every name in the list belongs to a field of the request.
         assert_eq!(spec.fields().len(), REQUEST_FIELDS.len() + 2);
     }

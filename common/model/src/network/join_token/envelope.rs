@@ -107,8 +107,9 @@ fn read_header(text: &[u8]) -> Option<(u8, u16)> {
 /// Removes what terminals, editors and email clients add around and inside a long word. Returns
 /// one byte per remaining character.
 fn normalize(text: &str) -> Vec<u8> {
-    let is_invisible =
-        |c: char| c.is_whitespace() || Lookalike::of(c).is_some_and(|found| found.meant.is_none());
+    let is_invisible = |c: char| {
+        c.is_whitespace() || Lookalike::of(c).is_some_and(|found| found.replacement.is_none())
+    };
     let is_quote = |c: char| matches!(c, '"' | '\'' | '`' | '“' | '”' | '‘' | '’');
     let lines = text.lines().map(|line| {
         line.trim_start_matches(|c| c == '>' || is_invisible(c))

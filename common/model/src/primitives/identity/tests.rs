@@ -116,7 +116,7 @@ fn derived_ids_match_golden_values() {
 
 #[test]
 fn notification_keys_match_golden_values() {
-    let incident = RowSubject::Incident(IncidentId::from_bytes([3; 16]));
+    let incident = OutboxEntrySubject::Incident(IncidentId::from_bytes([3; 16]));
     let notice = notification_key(EPOCH, &incident, 1, channel(1), Purpose::Notice, 0);
     assert_eq!(notice, GOLDEN_NOTICE);
     let fallback = copy_key(&notice, channel(2));
@@ -127,8 +127,8 @@ fn notification_keys_match_golden_values() {
 
 #[test]
 fn distinct_notifications_have_distinct_keys() {
-    let incident = RowSubject::Incident(IncidentId::from_bytes([3; 16]));
-    let test = RowSubject::Test("3".to_owned());
+    let incident = OutboxEntrySubject::Incident(IncidentId::from_bytes([3; 16]));
+    let test = OutboxEntrySubject::Test("3".to_owned());
     let keys = [
         notification_key(EPOCH, &incident, 1, channel(1), Purpose::Notice, 0),
         notification_key(EPOCH, &incident, 2, channel(1), Purpose::Notice, 0),
@@ -177,7 +177,7 @@ const GOLDEN_SPEC: u64 = 0xd540_6004_ddfd_63dc;
 
 #[test]
 fn an_open_warning_reuses_no_key_in_another_epoch() {
-    let warning = RowSubject::Warning(WarningId::from_bytes([9; 16]));
+    let warning = OutboxEntrySubject::Warning(WarningId::from_bytes([9; 16]));
     let key = |epoch| notification_key(epoch, &warning, 2, channel(1), Purpose::Notice, 0);
     assert_ne!(key(EPOCH), key(start_epoch(EPOCH, Time::EPOCH)));
 }

@@ -197,7 +197,7 @@ proptest! {
         world.assign(vec![on_host(0, secs(interval), "h.example.org")]);
         prop_assert_eq!(world.starts_of(0).len(), 1);
         let mut edited = on_host(0, secs(interval), "h.example.org");
-        edited.meaning = CheckHash(2);
+        edited.check_hash = CheckHash(2);
         world.assign(vec![edited]);
         prop_assert_eq!(world.starts_of(0).len(), 2);
     }

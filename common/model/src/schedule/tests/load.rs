@@ -83,7 +83,7 @@ fn every_slot_is_started_or_reported_as_overloaded_or_missed() {
         let overloaded = world.overloaded.iter().filter(|run| run.monitor == id(n));
         seen.extend(overloaded.filter_map(|run| match run.run {
             Run::Slot(slot) => Some(slot),
-            Run::Asked { .. } => None,
+            Run::OnDemand { .. } => None,
         }));
         for (monitor, first, last, count) in &world.missed {
             if *monitor == id(n) {
@@ -110,7 +110,7 @@ fn edits_of_a_waiting_monitor_do_not_accumulate_stale_entries() {
     world.assign(vec![assignment(1, secs(3600))]);
     for n in 0..10_000 {
         let mut edited = assignment(2, secs(3600));
-        edited.meaning = CheckHash(n);
+        edited.check_hash = CheckHash(n);
         world.assign(vec![edited]);
     }
     assert_eq!(world.scheduler.take_load().waiting, 1);

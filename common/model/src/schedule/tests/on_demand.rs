@@ -10,14 +10,14 @@ fn request(nonce: u64, target: Target, count: u32) -> CheckRequest {
         spacing: secs(1),
         delay: Duration::ZERO,
         timeout: None,
-        answer_only: false,
+        result_only: false,
     }
 }
 
 fn runs_of(world: &World, nonce: u64) -> Vec<(u32, Duration)> {
     let runs = world.starts.iter().filter_map(|start| match start.run {
-        Run::Asked { nonce: of, n } if of == nonce => Some((n, start.at)),
-        Run::Asked { .. } | Run::Slot(_) => None,
+        Run::OnDemand { nonce: of, n } if of == nonce => Some((n, start.at)),
+        Run::OnDemand { .. } | Run::Slot(_) => None,
     });
     runs.collect()
 }
@@ -28,7 +28,7 @@ fn on_demand_runs_start_immediately_and_keep_their_spacing() {
     world.assign(vec![assignment(1, secs(60))]);
     world.advance(secs(1));
     let now = world.now.monotonic;
-    world.on(Input::Ask(request(9, Target::Assigned(id(1)), 3)));
+    world.on(Input::Request(request(9, Target::Assigned(id(1)), 3)));
     world.advance(secs(10));
     let runs = runs_of(&world, 9);
     assert_eq!(runs, [(0, now), (1, now + secs(1)), (2, now + secs(2))]);
@@ -41,7 +41,7 @@ fn runs_of_one_request_never_overlap() {
     world.assign(vec![assignment(1, secs(60))]);
     world.advance(secs(10));
     let now = world.now.monotonic;
-    world.on(Input::Ask(request(9, Target::Assigned(id(1)), 2)));
+    world.on(Input::Request(request(9, Target::Assigned(id(1)), 2)));
     world.advance(secs(10));
     assert_eq!(runs_of(&world, 9), [(0, now), (1, now + secs(4))]);
 }
@@ -53,8 +53,8 @@ fn the_delay_applies_and_a_duplicate_request_is_ignored() {
     let now = world.now.monotonic;
     let mut late = request(9, Target::Assigned(id(1)), 1);
     late.delay = secs(1);
-    world.on(Input::Ask(late.clone()));
-    world.on(Input::Ask(late));
+    world.on(Input::Request(late.clone()));
+    world.on(Input::Request(late));
     world.advance(secs(5));
     assert_eq!(runs_of(&world, 9), [(0, now + secs(1))]);
 }
@@ -63,8 +63,8 @@ fn the_delay_applies_and_a_duplicate_request_is_ignored() {
 fn an_inline_request_needs_no_assignment() {
     let mut world = World::new(Limits::default());
     let mut inline = request(9, Target::Inline(check("inline.example.org")), 1);
-    inline.answer_only = true;
-    world.on(Input::Ask(inline));
+    inline.result_only = true;
+    world.on(Input::Request(inline));
     assert_eq!(runs_of(&world, 9).len(), 1);
     assert_eq!(world.starts[0].monitor, NO_MONITOR);
     world.advance(secs(10));
@@ -74,20 +74,20 @@ fn an_inline_request_needs_no_assignment() {
 #[test]
 fn requests_for_unassigned_monitors_or_over_the_limit_are_rejected() {
     let mut world = World::new(Limits::default());
-    world.on(Input::Ask(request(1, Target::Assigned(id(1)), 1)));
-    assert_eq!(world.rejected, [(1, Refusal::NotAssigned)]);
+    world.on(Input::Request(request(1, Target::Assigned(id(1)), 1)));
+    assert_eq!(world.rejected, [(1, Rejection::NotAssigned)]);
     world.assign(vec![assignment(1, secs(60))]);
     for nonce in 2..=6 {
-        world.on(Input::Ask(request(nonce, Target::Assigned(id(1)), 1)));
+        world.on(Input::Request(request(nonce, Target::Assigned(id(1)), 1)));
     }
-    assert_eq!(world.rejected[1..], [(6, Refusal::TooMany)]);
+    assert_eq!(world.rejected[1..], [(6, Rejection::TooMany)]);
 }
 
 #[test]
 fn unassigning_a_monitor_cancels_its_requests() {
     let mut world = World::new(Limits::default());
     world.assign(vec![assignment(1, secs(60))]);
-    world.on(Input::Ask(request(9, Target::Assigned(id(1)), 5)));
+    world.on(Input::Request(request(9, Target::Assigned(id(1)), 5)));
     world.advance(millis(1500));
     world.on(Input::Unassign(vec![id(1)]));
     world.advance(secs(20));
@@ -106,6 +106,6 @@ fn on_demand_runs_get_a_permit_while_scheduled_runs_hang() {
     world.assign((0..40).map(|n| assignment(n, secs(30))).collect());
     world.advance(secs(5));
     assert_eq!(world.peak, 8);
-    world.on(Input::Ask(request(9, Target::Assigned(id(39)), 1)));
+    world.on(Input::Request(request(9, Target::Assigned(id(39)), 1)));
     assert_eq!(runs_of(&world, 9).len(), 1);
 }

@@ -40,9 +40,9 @@ fn punctual_starts(world: &World, n: u16) -> usize {
 }
 
 fn request(nonce: u64, target: Target) -> Input {
-    Input::Ask(CheckRequest {
+    Input::Request(CheckRequest {
         nonce,
-        answer_only: matches!(target, Target::Inline(_)),
+        result_only: matches!(target, Target::Inline(_)),
         target,
         count: 1,
         spacing: secs(1),
@@ -113,7 +113,7 @@ fn a_monitor_that_passed_during_an_overload_is_confirmed_first() {
     world.starts.clear();
     world.advance(HANG);
     let mut starts = world.starts.iter();
-    let first = starts.find(|start| matches!(start.run, Run::Asked { .. }));
+    let first = starts.find(|start| matches!(start.run, Run::OnDemand { .. }));
     assert_eq!(first.map(|start| start.monitor), Some(id(HEALTHY)));
 }
 

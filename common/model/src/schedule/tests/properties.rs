@@ -50,7 +50,7 @@ fn play(events: &[Event], world: &mut World) -> Touched {
             Event::Assign(n, check_hash, interval) => {
                 touched.insert(id(*n), now);
                 let mut one = on_host(*n, secs(*interval), &format!("h{}.example.org", n % 3));
-                one.meaning = CheckHash(*check_hash);
+                one.check_hash = CheckHash(*check_hash);
                 world.assign(vec![one]);
             }
             Event::Unassign(n) => {
@@ -69,14 +69,14 @@ fn play(events: &[Event], world: &mut World) -> Touched {
             }
             Event::Request(n, count) => {
                 nonce += 1;
-                world.on(Input::Ask(CheckRequest {
+                world.on(Input::Request(CheckRequest {
                     nonce,
                     target: Target::Assigned(id(*n)),
                     count: *count,
                     spacing: secs(1),
                     delay: Duration::ZERO,
                     timeout: None,
-                    answer_only: false,
+                    result_only: false,
                 }));
             }
             Event::SetCheckDuration(span) => world.check_duration = millis(*span),
@@ -93,7 +93,7 @@ proptest! {
         let mut world = World::new(Limits { checks, per_destination: per });
         play(&events, &mut world);
         prop_assert!(world.peak <= checks as usize);
-        prop_assert!(world.overlap <= 2 + ASKS_PER_MONITOR);
+        prop_assert!(world.overlap <= 2 + REQUESTS_PER_MONITOR);
     }
 
     #[test]

@@ -129,7 +129,7 @@ fn a_new_check_hash_triggers_an_immediate_check() {
     world.assign(vec![assignment(1, secs(60))]);
     world.advance(secs(1));
     let mut edited = assignment(1, secs(60));
-    edited.meaning = CheckHash(2);
+    edited.check_hash = CheckHash(2);
     world.assign(vec![edited]);
     let starts = world.starts_of(1);
     assert_eq!(
@@ -137,7 +137,7 @@ fn a_new_check_hash_triggers_an_immediate_check() {
         2,
         "the new check does not wait for the running one"
     );
-    assert_eq!(starts[1].meaning, CheckHash(2));
+    assert_eq!(starts[1].check_hash, CheckHash(2));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::held::Held;
 use crate::id::{Epoch, MonitorId};
 use crate::identity::AssignmentDigest;
 use crate::schedule::CompactAssignment;
-use crate::session::assignment::{Assigned, Delta, Position, Reject, RejectWhy};
+use crate::session::assignment::{Assigned, Delta, MonitorRejectionReason, Position, Reject};
 
 /// The maximum number of monitors per agent. Each further monitor is reported as rejected.
 pub const MONITORS_MAX: usize = 100_000;
@@ -313,7 +313,7 @@ impl AssignmentState {
 fn beyond_limit(item: &Held, limit: usize) -> Held {
     let reject = Reject {
         monitor: item.monitor(),
-        why: RejectWhy::Limit,
+        reason: MonitorRejectionReason::Limit,
         text: format!(
             "the agent has reached its monitor limit ({limit}); add agents to the region"
         ),

@@ -128,9 +128,12 @@ impl AgentEnd {
                 self.run(action, out);
             }
             CoordinatorMessage::Ack(ack) => self.acked(&ack, now, out),
-            CoordinatorMessage::Pulse { .. } => {}
-            CoordinatorMessage::AskSummary { ask, monitors } => {
-                self.send_summary(ask, &monitors, now, out);
+            CoordinatorMessage::Keepalive { .. } => {}
+            CoordinatorMessage::RequestSummary {
+                request_id,
+                monitors,
+            } => {
+                self.send_summary(request_id, &monitors, now, out);
             }
             CoordinatorMessage::GoAway {
                 window,
@@ -162,8 +165,8 @@ impl AgentEnd {
             match action {
                 RequestAction::Run(run) => out.push(Effect::Run(run)),
                 RequestAction::Reject { nonce, reason } => {
-                    let answer = Err(reason);
-                    self.send(AgentMessage::Answer { nonce, answer }, out);
+                    let response = Err(reason);
+                    self.send(AgentMessage::CheckResponse { nonce, response }, out);
                 }
             }
         }
@@ -188,7 +191,7 @@ impl AgentEnd {
 
     fn request_snapshot(&mut self, out: &mut Vec<Effect>) {
         self.assignment.await_snapshot();
-        self.send(AgentMessage::AskSnapshot, out);
+        self.send(AgentMessage::RequestSnapshot, out);
     }
 
     fn send_summary(
@@ -206,7 +209,7 @@ impl AgentEnd {
                 AgentMessage::Summary {
                     entries,
                     last,
-                    ask: request_id,
+                    request_id,
                 },
                 out,
             );
@@ -276,7 +279,7 @@ impl AgentEnd {
     fn send_keepalive(&self, now: Time, out: &mut Vec<Effect>) {
         let unacked = self.retained.unacked() as u64;
         self.send(
-            AgentMessage::Pulse(Keepalive {
+            AgentMessage::Keepalive(Keepalive {
                 clock: now,
                 have: self.assignment.reported(),
                 health: Health {

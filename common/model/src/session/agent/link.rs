@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{PULSES_MISSED, WELCOME_WAIT};
+use super::{KEEPALIVES_MISSED, WELCOME_WAIT};
 use crate::id::SessionId;
 use crate::session::messages::Welcome;
 use crate::time::Time;
@@ -89,14 +89,14 @@ impl Up {
             flush_at: None,
             backfill: Backfill::Idle,
             drain_window: None,
-            period: welcome.pulse,
-            next_keepalive: now + welcome.pulse,
+            period: welcome.keepalive_interval,
+            next_keepalive: now + welcome.keepalive_interval,
         }
     }
 
     /// When the session times out unless a message arrives.
     pub(super) fn idle_deadline(&self) -> Time {
-        self.last_received + self.period * PULSES_MISSED
+        self.last_received + self.period * KEEPALIVES_MISSED
     }
 
     /// Returns whether a keepalive is due, and if so schedules the next.

@@ -28,16 +28,16 @@ pub struct RunNow {
     pub spacing: Duration,
     /// When the first run starts.
     pub first_at: Time,
-    pub what: What,
+    pub target: OnDemandTarget,
     /// The timeout of each run.
     pub timeout: Duration,
     /// Whether a caller is waiting. If so, report the results as [`super::Input::Answered`].
-    pub answer: bool,
+    pub returns_results: bool,
 }
 
 /// The target of an on-demand check.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum What {
+pub enum OnDemandTarget {
     /// An assigned monitor.
     Monitor(Assignment),
     /// An ad hoc check without a stored monitor.
@@ -100,7 +100,7 @@ impl DeferredRequests {
 }
 
 fn lacks_revision(request: &CheckNow, current: &AssignmentState) -> bool {
-    match request.what {
+    match request.target {
         Target::Monitor { revision, .. } => current
             .position()
             .is_none_or(|have| have.revision < revision),
@@ -114,16 +114,16 @@ fn start(
     received: Time,
     now: Time,
 ) -> Option<RequestAction> {
-    let answer = request.answer;
+    let returns_results = request.returns_results;
     let refuse = move |reason: Reason| {
-        answer.then_some(RequestAction::Reject {
+        returns_results.then_some(RequestAction::Reject {
             nonce: request.nonce,
             reason,
         })
     };
-    let target = match request.what {
+    let target = match request.target {
         Target::Monitor { monitor, .. } => match current.get(monitor) {
-            Some(Held::Known(assignment)) => What::Monitor(assignment.clone().into()),
+            Some(Held::Known(assignment)) => OnDemandTarget::Monitor(assignment.clone().into()),
             Some(Held::Rejected(rejected)) => {
                 return refuse(Reason::new(
                     ReasonCode::AgentCapability,
@@ -132,21 +132,21 @@ fn start(
             }
             None => return refuse(not_assigned(monitor)),
         },
-        Target::Inline(Some(spec)) => What::Inline(spec),
+        Target::Inline(Some(spec)) => OnDemandTarget::Inline(spec),
         Target::Inline(None) => return refuse(unreadable()),
     };
     let default_timeout = match &target {
-        What::Monitor(assignment) => assignment.check.timeout,
-        What::Inline(spec) => spec.timeout,
+        OnDemandTarget::Monitor(assignment) => assignment.check.timeout,
+        OnDemandTarget::Inline(spec) => spec.timeout,
     };
     Some(RequestAction::Run(Box::new(RunNow {
         nonce: request.nonce,
         count: request.count,
         spacing: request.spacing,
         first_at: (received + request.delay).max(now),
-        what: target,
+        target,
         timeout: request.timeout.unwrap_or(default_timeout),
-        answer: request.answer,
+        returns_results: request.returns_results,
     })))
 }
 

@@ -48,7 +48,7 @@ impl AgentEnd {
             }
             _ => BATCH_WAIT,
         };
-        let urgent = urgency == Urgency::Changed || matches!(result.run, Run::Asked { .. });
+        let urgent = urgency == Urgency::Changed || matches!(result.run, Run::OnDemand { .. });
         let in_session = self.is_connected();
         self.retained.keep(result, in_session, now);
         if let Link::Up(up) = &mut self.link {

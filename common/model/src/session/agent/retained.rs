@@ -115,7 +115,7 @@ impl Retained {
 
     /// Records a gap, merging it with a pending one of the same monitor and reason.
     pub(super) fn record_gap(&mut self, gap: Gap) {
-        let key = (gap.monitor, gap.why);
+        let key = (gap.monitor, gap.reason);
         match self.gaps.get_mut(&key) {
             Some(known) => {
                 known.from = known.from.min(gap.from);
@@ -242,14 +242,14 @@ fn settle(
 fn overflow_gap(result: &CheckResult) -> Gap {
     let at = match result.run {
         Run::Slot(slot) => slot,
-        Run::Asked { .. } => result.started,
+        Run::OnDemand { .. } => result.started,
     };
     Gap {
         monitor: result.monitor,
         from: at,
         to: at,
         count: 1,
-        why: GapReason::Overflow,
+        reason: GapReason::Overflow,
     }
 }
 

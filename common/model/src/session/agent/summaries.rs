@@ -45,8 +45,8 @@ pub(super) enum Urgency {
 struct Streak {
     outcome: CompactOutcome,
     started: Time,
-    run_length: u32,
-    run_started: Time,
+    streak_length: u32,
+    streak_started_at: Time,
     other_started: Option<Time>,
 }
 
@@ -60,13 +60,13 @@ impl Summaries {
             .by_monitor
             .entry(result.monitor)
             .or_insert(MonitorSummary {
-                check_hash: result.meaning,
+                check_hash: result.check_hash,
                 last: (OutcomeKind::Up, None),
                 ups: 0,
                 newest: None,
             });
-        if summary.check_hash != result.meaning {
-            summary.check_hash = result.meaning;
+        if summary.check_hash != result.check_hash {
+            summary.check_hash = result.check_hash;
             summary.ups = 0;
             summary.newest = None;
         }
@@ -138,8 +138,8 @@ impl MonitorSummary {
             self.newest = Some(Streak {
                 outcome: CompactOutcome::new(result.outcome.clone()),
                 started,
-                run_length: 1,
-                run_started: started,
+                streak_length: 1,
+                streak_started_at: started,
                 other_started: None,
             });
             return;
@@ -148,11 +148,11 @@ impl MonitorSummary {
             return;
         }
         if newest.outcome.get().is_down() == result.outcome.is_down() {
-            newest.run_length = newest.run_length.saturating_add(1);
+            newest.streak_length = newest.streak_length.saturating_add(1);
         } else {
             newest.other_started = Some(newest.started);
-            newest.run_length = 1;
-            newest.run_started = started;
+            newest.streak_length = 1;
+            newest.streak_started_at = started;
         }
         newest.started = started;
         newest.outcome = CompactOutcome::new(result.outcome.clone());
@@ -162,11 +162,11 @@ impl MonitorSummary {
         let newest = self.newest.as_ref()?;
         Some(SummaryEntry {
             monitor,
-            meaning: self.check_hash,
+            check_hash: self.check_hash,
             outcome: newest.outcome.get().clone(),
             age: now.since(newest.started),
-            run_length: newest.run_length,
-            run_age: now.since(newest.run_started),
+            streak_length: newest.streak_length,
+            run_age: now.since(newest.streak_started_at),
             other_age: newest.other_started.map(|at| now.since(at)),
         })
     }

@@ -3,8 +3,10 @@
 use super::*;
 use crate::outcome::Outcome;
 use crate::result::Run;
-use crate::session::assignment::{Assigned, RejectWhy};
-use crate::session::messages::{CheckNow, GapReason, Refused, RefusedWhy, Sync, Target, Welcome};
+use crate::session::assignment::{Assigned, MonitorRejectionReason};
+use crate::session::messages::{
+    CheckNow, GapReason, RejectedResult, ResultRejectionReason, Sync, Target, Welcome,
+};
 use crate::session::testing::{
     assigned, at, delta, down, epoch, monitor, position, result, settings, snapshot, transfer,
     unreadable, welcome,
@@ -118,5 +120,5 @@ fn change(effects: &[Effect]) -> Option<&Change> {
 }
 
 fn requests_snapshot(effects: &[Effect]) -> bool {
-    effects.contains(&Effect::Send(AgentMessage::AskSnapshot))
+    effects.contains(&Effect::Send(AgentMessage::RequestSnapshot))
 }

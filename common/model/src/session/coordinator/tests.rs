@@ -1,6 +1,6 @@
 use super::*;
 use crate::outcome::Outcome;
-use crate::session::messages::{PROTOCOLS, RefusedWhy, Waiting};
+use crate::session::messages::{PROTOCOLS, ResultRejectionReason, Waiting};
 use crate::session::testing::{
     agent, assigned, at, batch, boot, delta, down, monitor, position, result, session, settings,
     snapshot,
@@ -77,7 +77,7 @@ impl Fixture {
             have: Some(have),
             health: Health::default(),
         };
-        self.receive(AgentMessage::Pulse(keepalive), now)
+        self.receive(AgentMessage::Keepalive(keepalive), now)
     }
 }
 
@@ -228,7 +228,7 @@ fn a_digest_mismatch_after_an_acknowledged_snapshot_is_detected_immediately() {
 #[test]
 fn a_delta_that_a_snapshot_has_overtaken_is_not_sent() {
     let mut fixture = Fixture::connected();
-    fixture.receive(AgentMessage::AskSnapshot, at(1));
+    fixture.receive(AgentMessage::RequestSnapshot, at(1));
     let after = [assigned(1, 2)];
     fixture.on(Input::Snapshot(snapshot(12, &after)), at(2));
     let late = delta(10, &after, &[2], &after);
@@ -238,7 +238,7 @@ fn a_delta_that_a_snapshot_has_overtaken_is_not_sent() {
 #[test]
 fn a_snapshot_that_a_delta_has_overtaken_is_fetched_again() {
     let mut fixture = Fixture::connected();
-    fixture.receive(AgentMessage::AskSnapshot, at(1));
+    fixture.receive(AgentMessage::RequestSnapshot, at(1));
     let after = [assigned(1, 2), assigned(2, 1)];
     fixture.on(Input::Delta(delta(10, &after[..1], &[], &after)), at(2));
     let effects = fixture.on(Input::Snapshot(snapshot(10, &initial_monitors())), at(2));
@@ -360,13 +360,13 @@ fn rejected_results_are_acked_with_a_reason() {
     let [ack] = &acks(&effects)[..] else {
         panic!("{effects:?}")
     };
-    let refused: Vec<_> = ack.refused.iter().map(|r| (r.seq, r.why)).collect();
+    let refused: Vec<_> = ack.refused.iter().map(|r| (r.seq, r.reason)).collect();
     assert_eq!(
         refused,
         [
-            (1, RefusedWhy::MonitorGone),
-            (3, RefusedWhy::ClockOff),
-            (4, RefusedWhy::TooOld)
+            (1, ResultRejectionReason::MonitorGone),
+            (3, ResultRejectionReason::ClockOff),
+            (4, ResultRejectionReason::TooOld)
         ]
     );
     assert_eq!(ack.seq, 4);
@@ -386,9 +386,9 @@ fn an_undecodable_result_is_rejected_by_sequence_number() {
     let [ack] = &acks(&fixture.on(Input::Durable(5), at(1)))[..] else {
         panic!("expected one acknowledgement for the whole batch")
     };
-    let refused: Vec<_> = ack.refused.iter().map(|r| (r.seq, r.why)).collect();
-    let invalid = |seq| (seq, RefusedWhy::Invalid);
-    let gone = (4, RefusedWhy::MonitorGone);
+    let refused: Vec<_> = ack.refused.iter().map(|r| (r.seq, r.reason)).collect();
+    let invalid = |seq| (seq, ResultRejectionReason::Invalid);
+    let gone = (4, ResultRejectionReason::MonitorGone);
     assert_eq!(refused, [invalid(1), invalid(3), gone, invalid(5)]);
 }
 
@@ -471,17 +471,17 @@ fn results_of_a_monitor_removed_by_a_delta_are_rejected() {
 fn a_summary_of_unassigned_monitors_is_ignored() {
     let entry = |n| SummaryEntry {
         monitor: monitor(n),
-        meaning: crate::monitor::CheckHash(1),
+        check_hash: crate::monitor::CheckHash(1),
         outcome: down(),
         age: Duration::from_secs(1),
-        run_length: 1,
+        streak_length: 1,
         run_age: Duration::from_secs(1),
         other_age: None,
     };
     let message = AgentMessage::Summary {
         entries: vec![entry(1), entry(9)],
         last: true,
-        ask: 0,
+        request_id: 0,
     };
     let effects = Fixture::connected().receive(message, at(1));
     assert_eq!(effects, [Effect::Summary(vec![entry(1)])]);
@@ -517,7 +517,7 @@ fn three_missed_keepalives_end_the_session() {
         let effects = fixture.on(Input::Tick, at(now));
         assert!(matches!(
             effects[..],
-            [Effect::Send(CoordinatorMessage::Pulse { .. })]
+            [Effect::Send(CoordinatorMessage::Keepalive { .. })]
         ));
     }
     assert_eq!(
@@ -539,7 +539,7 @@ fn a_draining_session_still_acks_results() {
 fn clock_skew_is_reported_once() {
     let mut fixture = Fixture::connected();
     let ahead = |now: i64| {
-        AgentMessage::Pulse(Keepalive {
+        AgentMessage::Keepalive(Keepalive {
             clock: at(now + 60),
             have: Some(position(10, &initial_monitors())),
             health: Health::default(),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::id::{AgentId, MonitorId};
 use crate::result::{CheckResult, Run};
 use crate::session::clock::Offset;
-use crate::session::messages::{Batch, Refused, RefusedWhy};
+use crate::session::messages::{Batch, RejectedResult, ResultRejectionReason};
 use crate::time::Time;
 
 /// The retention of results. Older ones are rejected.
@@ -27,7 +27,12 @@ pub struct ResultValidator {
 impl ResultValidator {
     /// Returns the valid results with the agent's ID, and with start times on the coordinator's
     /// clock. Appends the others to `refused`.
-    pub fn usable(&self, batch: Batch, now: Time, refused: &mut Vec<Refused>) -> Vec<CheckResult> {
+    pub fn usable(
+        &self,
+        batch: Batch,
+        now: Time,
+        refused: &mut Vec<RejectedResult>,
+    ) -> Vec<CheckResult> {
         self.usable_for(
             |monitor| self.assigned.contains(&monitor),
             batch,
@@ -43,7 +48,7 @@ impl ResultValidator {
         accepts: impl Fn(MonitorId) -> bool,
         batch: Batch,
         now: Time,
-        refused: &mut Vec<Refused>,
+        refused: &mut Vec<RejectedResult>,
     ) -> Vec<CheckResult> {
         let Batch {
             first_seq,
@@ -58,11 +63,11 @@ impl ResultValidator {
         let sent_at = now - delay.unwrap_or_default().min(DELAY_MAX);
         let mut unreadable = unreadable.into_iter().peekable();
         let mut next = first_seq;
-        let mut number = |refused: &mut Vec<Refused>| {
+        let mut number = |refused: &mut Vec<RejectedResult>| {
             while let Some(seq) = unreadable.next_if_eq(&next) {
-                refused.push(Refused {
+                refused.push(RejectedResult {
                     seq,
-                    why: RefusedWhy::Invalid,
+                    reason: ResultRejectionReason::Invalid,
                 });
                 next += 1;
             }
@@ -76,22 +81,24 @@ impl ResultValidator {
             let why = if accepts(result.monitor) {
                 self.rejection_reason(result, now)
             } else {
-                Some(RefusedWhy::MonitorGone)
+                Some(ResultRejectionReason::MonitorGone)
             };
-            refused.extend(why.map(|why| Refused { seq, why }));
+            refused.extend(why.map(|why| RejectedResult { seq, reason: why }));
             why.is_none()
         });
         number(refused);
         results
     }
 
-    fn rejection_reason(&self, result: &CheckResult, now: Time) -> Option<RefusedWhy> {
+    fn rejection_reason(&self, result: &CheckResult, now: Time) -> Option<ResultRejectionReason> {
         if now.since(result.started) > KEPT_FOR {
-            return Some(RefusedWhy::TooOld);
+            return Some(ResultRejectionReason::TooOld);
         }
         match result.run {
-            Run::Slot(slot) if self.offset.is_future(slot, now) => Some(RefusedWhy::ClockOff),
-            Run::Slot(_) | Run::Asked { .. } => None,
+            Run::Slot(slot) if self.offset.is_future(slot, now) => {
+                Some(ResultRejectionReason::ClockOff)
+            }
+            Run::Slot(_) | Run::OnDemand { .. } => None,
         }
     }
 }

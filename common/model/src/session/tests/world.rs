@@ -198,11 +198,11 @@ impl World {
             spacing: Duration::from_secs(1),
             delay: Duration::ZERO,
             timeout: None,
-            what: Target::Monitor {
+            target: Target::Monitor {
                 monitor: monitor(n),
                 revision: self.revision,
             },
-            answer: false,
+            returns_results: false,
         };
         self.drive_coordinator(coordinator::Input::CheckNow(request));
     }
@@ -246,7 +246,7 @@ impl World {
             }
             agent::Effect::OpenBackfill(_) => {
                 self.backfill = self.coordinator.as_ref().map(|end| Backfill {
-                    validator: end.judge().clone(),
+                    validator: end.validator().clone(),
                     batches: VecDeque::new(),
                     acks: VecDeque::new(),
                 });
@@ -306,7 +306,7 @@ impl World {
                 | coordinator::Effect::Rejected(_)
                 | coordinator::Effect::Health(_)
                 | coordinator::Effect::Gap(_)
-                | coordinator::Effect::Answer { .. }
+                | coordinator::Effect::CheckResponse { .. }
                 | coordinator::Effect::AddressReport(_)
                 | coordinator::Effect::ClockOff(_) => {}
             }
@@ -438,12 +438,12 @@ impl World {
             AgentMessage::Results(batch) => batch.results.len(),
             AgentMessage::Hello(_)
             | AgentMessage::Summary { .. }
-            | AgentMessage::Pulse(_)
+            | AgentMessage::Keepalive(_)
             | AgentMessage::AssignmentAck { .. }
             | AgentMessage::Gap(_)
-            | AgentMessage::Answer { .. }
+            | AgentMessage::CheckResponse { .. }
             | AgentMessage::AddressReport(_)
-            | AgentMessage::AskSnapshot => 0,
+            | AgentMessage::RequestSnapshot => 0,
         });
         let credits = usize::try_from(CREDITS).unwrap_or(usize::MAX);
         prop_assert!(in_flight.sum::<usize>() <= credits);

@@ -1,5 +1,5 @@
 use vigilmon_model::monitor::draft::HttpDraft;
-use vigilmon_model::monitor::{KindDraft, Known};
+use vigilmon_model::monitor::{KindDraft, ValidationContext};
 
 use super::*;
 use crate::project::{Overrides, Plan, ProjectName};
@@ -33,7 +33,7 @@ fn draft(every: Option<u64>) -> MonitorDraft {
 }
 
 fn validate(draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
-    draft.check(&Known::default())
+    draft.check(&ValidationContext::default())
 }
 
 /// The resulting interval, or `None` if it is rejected. All values are in seconds.

@@ -61,10 +61,10 @@ impl SimAgent {
         let other = self.seen.iter().rev().find(|seen| seen.1 != is_down);
         Some(SummaryEntry {
             monitor: world.monitor.id,
-            meaning: world.state.check_hash,
+            check_hash: world.state.check_hash,
             outcome: if is_down { down() } else { Outcome::Up },
             age: world.now.since(newest),
-            run_length: u32::try_from(run.len()).unwrap(),
+            streak_length: u32::try_from(run.len()).unwrap(),
             run_age: world.now.since(run.last().unwrap().0),
             other_age: other.map(|seen| world.now.since(seen.0)),
         })
@@ -80,7 +80,7 @@ impl Sim {
             }
             Event::Run { at, nonce, n, more } => {
                 // The next run starts after 1 s or when this one ends, whichever is later.
-                let took = self.check(at, on_demand_run(nonce, n));
+                let duration = self.check(at, on_demand_run(nonce, n));
                 if more > 0 {
                     let next = Event::Run {
                         at,
@@ -88,7 +88,7 @@ impl Sim {
                         n: n + 1,
                         more: more - 1,
                     };
-                    self.schedule(took.max(secs(1)), next);
+                    self.schedule(duration.max(secs(1)), next);
                 }
             }
             Event::Arrive {
@@ -170,13 +170,13 @@ impl Sim {
         }
         let (id, session, connected) = (agent.id, agent.session, agent.connected);
         let timeout = u64::try_from(self.world.monitor.spec.timeout.as_millis()).unwrap();
-        let took = match is_down && self.rng.one_in(2) {
+        let duration = match is_down && self.rng.one_in(2) {
             true => timeout,
             false => 20 + self.rng.below(200),
         };
-        let took = Duration::from_millis(took);
+        let duration = Duration::from_millis(duration);
         if !connected {
-            return took;
+            return duration;
         }
         // While faults are active, some results are delayed enough to arrive out of order.
         let latency = match (self.healed, self.rng.one_in(20)) {
@@ -186,14 +186,14 @@ impl Sim {
         };
         let result = Box::new(self.world.result(id, started, run, &outcome));
         self.schedule(
-            took + Duration::from_millis(latency),
+            duration + Duration::from_millis(latency),
             Event::Arrive {
                 at,
                 session,
                 result,
             },
         );
-        took
+        duration
     }
 
     pub(super) fn handle_request(&mut self, check: &CheckNow) {

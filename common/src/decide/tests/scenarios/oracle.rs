@@ -20,7 +20,7 @@ struct LiveResult {
 pub(super) struct Oracle {
     live: BTreeMap<AgentId, Vec<LiveResult>>,
     /// Agents that sent a summary. Their streak may include results that the oracle did not see.
-    summarised: BTreeSet<AgentId>,
+    summarized: BTreeSet<AgentId>,
     recovered: BTreeSet<usize>,
     ids: BTreeSet<IncidentId>,
     last_end: Option<Time>,
@@ -34,7 +34,7 @@ impl Oracle {
             }
         }
         self.live.clear();
-        self.summarised.clear();
+        self.summarized.clear();
     }
 
     /// Discards the results of all other regions.
@@ -44,7 +44,7 @@ impl Oracle {
     }
 
     pub(super) fn record_summary(&mut self, agent: AgentId) {
-        self.summarised.insert(agent);
+        self.summarized.insert(agent);
     }
 
     pub(super) fn record_result(
@@ -54,7 +54,7 @@ impl Oracle {
     ) {
         let live = self.live.entry(result.agent).or_default();
         let newer = live.last().is_none_or(|last| last.started < result.started);
-        if newer && result.meaning == check_hash && result.outcome.is_conclusive() {
+        if newer && result.check_hash == check_hash && result.outcome.is_conclusive() {
             let (started, outcome) = (result.started, result.outcome.clone());
             live.push(LiveResult { started, outcome });
         }
@@ -123,12 +123,12 @@ impl Oracle {
             .take_while(|observed| observed.outcome.is_down());
         let first = run.last().map(|observed| observed.started);
         let newest = live.last().map(|observed| observed.started);
-        newest >= first.map(|at| at + secs(1)) || self.summarised.contains(&agent)
+        newest >= first.map(|at| at + secs(1)) || self.summarized.contains(&agent)
     }
 
     /// Asserts that every affected region that is still assigned reported a live Up result.
     fn verify_recovery(&self, world: &World, agents: &[SimAgent], incident: &Incident) {
-        for affected in &incident.named {
+        for affected in &incident.affected_regions {
             if !world.monitor.spec.regions.contains(affected) {
                 continue;
             }

@@ -9,7 +9,7 @@ use vigilmon_model::id::MonitorId;
 use vigilmon_model::time::Time;
 
 use super::{MonitorView, UptimeAt, last_days};
-use crate::uptime::{DAY, Daily, Judged, OutagePeriod, Span, Spans, Uptime};
+use crate::uptime::{DAY, Daily, Evaluable, OutagePeriod, Span, Spans, Uptime};
 
 #[derive(Debug)]
 pub struct ComponentUptime {
@@ -33,7 +33,7 @@ impl UptimeAt<'_> {
     #[must_use]
     pub fn of_component(
         &self,
-        members: &[(MonitorId, Time, Judged)],
+        members: &[(MonitorId, Time, Evaluable)],
         days: u32,
     ) -> Option<ComponentUptime> {
         let (mut views, mut periods) = (Vec::new(), Vec::new());

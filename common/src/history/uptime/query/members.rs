@@ -7,14 +7,14 @@ use vigilmon_model::time::Time;
 
 use super::components::combined;
 use super::{MonitorView, UptimeAt};
-use crate::uptime::{Judged, Span, Spans, Uptime};
+use crate::uptime::{Evaluable, Span, Spans, Uptime};
 
 /// The history of a monitor or heartbeat. Its methods need the [`UptimeAt::running_time`].
 pub struct MemberHistory(MonitorView);
 
 impl UptimeAt<'_> {
     #[must_use]
-    pub fn history(&self, id: MonitorId, created: Time, evaluation: Judged) -> MemberHistory {
+    pub fn history(&self, id: MonitorId, created: Time, evaluation: Evaluable) -> MemberHistory {
         MemberHistory(self.monitor_view(id, created, evaluation))
     }
 

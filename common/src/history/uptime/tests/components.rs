@@ -6,7 +6,7 @@ use std::ops::Range;
 use vigilmon_model::name::Name;
 
 use super::*;
-use crate::objective::{Figures, Member};
+use crate::objective::{Member, ObjectiveStats};
 use crate::report::Target;
 
 const SECONDS: usize = 40;
@@ -38,14 +38,14 @@ proptest! {
         for (index, (created, _)) in members.iter().enumerate() {
             let id = MonitorId::from_bytes([index as u8; 16]);
             for (number, span) in flagged(index, 0).iter().enumerate() {
-                let what = Marked::Down(id, IncidentId::from_bytes([(index * SECONDS + number) as u8; 16]));
-                log.take(&Mark { what, from: span.from, to: Some(span.to) });
+                let state = MarkState::Down(id, IncidentId::from_bytes([(index * SECONDS + number) as u8; 16]));
+                log.take(&UptimeMark { state, from: span.from, to: Some(span.to) });
                 outages.extend(flagged(index, 2).gaps(span));
             }
             for span in flagged(index, 1) {
-                log.take(&Mark { what: Marked::Unjudged(id), from: span.from, to: Some(span.to) });
+                log.take(&UptimeMark { state: MarkState::Unevaluated(id), from: span.from, to: Some(span.to) });
             }
-            queried.push((id, at(*created as u64), Judged::Yes));
+            queried.push((id, at(*created as u64), Evaluable::Yes));
         }
         let maintenance = |id: MonitorId| flagged(id.as_bytes()[0].into(), 2);
         let log = UptimeAt::new(&log, Cow::Owned(periods(ran.iter().copied())), at(SECONDS as u64)).excluding(&maintenance);
@@ -79,7 +79,7 @@ proptest! {
             is_evaluated: true,
         }));
         let target = Target::parse(&percent.to_string()).unwrap();
-        let figures = |span| Figures::new(target, span, &Vec::from_iter(&copies), log.running_time(), at(SECONDS as u64));
+        let figures = |span| ObjectiveStats::new(target, span, &Vec::from_iter(&copies), log.running_time(), at(SECONDS as u64));
         prop_assert_eq!(figures(found.daily.whole.span).uptime, found.daily.whole);
 
         let (end, period) = (start + length, Span { from: at(start as u64), to: at((start + length) as u64) });

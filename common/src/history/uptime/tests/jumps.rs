@@ -105,7 +105,7 @@ fn an_exclusion_omits_the_time_that_a_jump_skipped() {
 fn an_outage_across_a_downtime_is_shown_as_one_period() {
     let mut log = UptimeLog::default();
     log.advance(
-        &[log.running_mark(at(30)), Mark::clock_reading(at(30))],
+        &[log.running_mark(at(30)), UptimeMark::clock_reading(at(30))],
         at(30),
     );
     let mut incident = opened(Scope::Global, 30);
@@ -115,7 +115,7 @@ fn an_outage_across_a_downtime_is_shown_as_one_period() {
     log.advance(&[log.running_mark(at(4000))], at(4000));
     let uptime = log
         .at(at(4010))
-        .of_component(&[(ID, at(0), Judged::Yes)], 1);
+        .of_component(&[(ID, at(0), Evaluable::Yes)], 1);
     let periods = uptime.unwrap().periods.into_iter();
     let periods: Vec<_> = periods.map(|it| (it.first.1.from, it.last.1.to)).collect();
     assert_eq!(periods, [(at(30), None)]);
@@ -125,10 +125,10 @@ fn an_outage_across_a_downtime_is_shown_as_one_period() {
 fn a_pause_just_before_a_downtime_is_not_observed_time() {
     let mut log = UptimeLog::default();
     log.take(&log.running_mark(at(30)));
-    log.take(&Mark::clock_reading(at(30)));
+    log.take(&UptimeMark::clock_reading(at(30)));
     let jump = log.jump_at_start(at(4000)).unwrap();
     log.jumped(&log.jump_marks(&HashMap::new(), jump), jump);
-    let paused = Judged::NotSince(at(40));
+    let paused = Evaluable::NotSince(at(40));
     let all = HashMap::from([(ID, paused)]);
     log.marked(&log.marks(&all, at(4000)), &all, at(4000));
     let (from, to) = (at(30), at(4010));
@@ -144,7 +144,7 @@ fn outages_count_for_a_monitor_that_was_created_in_the_future() {
     let (from, to) = (at(0), at(40));
     let [uptime] = log
         .at(to)
-        .of(ID, at(9000), Judged::Yes, [Span { from, to }]);
+        .of(ID, at(9000), Evaluable::Yes, [Span { from, to }]);
     assert_eq!(uptime.down, secs(10));
 }
 

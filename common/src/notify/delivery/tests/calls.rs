@@ -29,7 +29,7 @@ fn calls_are_a_minute_apart_and_a_failed_test_does_not_shorten_that() {
     let mut fixture = start();
     assert_eq!(open(&mut fixture, 1..=20), [1]);
     assert_eq!(fixture.deliver(1), NONE);
-    let test = crate::notify::plan::test_row(channel_id(B), "nonce", 99, fixture.now);
+    let test = crate::notify::plan::channel_test_entry(channel_id(B), "nonce", 99, fixture.now);
     assert_eq!(fixture.add(vec![test]), [99]);
     assert_eq!(fixture.fail(99), NONE);
     assert_eq!((fixture.wait(59), fixture.digests.len()), (vec![], 0));

@@ -57,7 +57,7 @@ fn returned_channels_cause_one_page_and_one_that_still_fails_is_reported() {
         assert_eq!(fixture.machine.next_wake(), Some(end));
         assert_eq!(fixture.wait(89), NONE);
         assert_eq!(fixture.wait(1), [3]);
-        let superseded = RowState::Superseded(fixture.log[&1].key.clone());
+        let superseded = OutboxEntryState::Superseded(fixture.log[&1].key.clone());
         assert_eq!([fixture.state(2), fixture.state(5)], [&superseded; 2]);
     }
 }

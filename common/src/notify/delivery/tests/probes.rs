@@ -124,13 +124,13 @@ fn a_server_error_with_retry_after_is_not_probed() {
 fn temporary_rejections_are_probed_like_server_errors() {
     let http = [401, 403, 404, 429].map(|status| DeliveryOutcome::of_status(status, None));
     let pager = DeliveryOutcome::of_status(429, Some(Duration::from_secs(30)));
-    let refusals = vec![Refusal {
+    let rejected_recipients = vec![RejectedRecipient {
         receiver: "ops@example.com".to_owned(),
         failure: Failure::new(FailureKind::ServerError, "451 try again later"),
     }];
     let smtp = DeliveryOutcome::ByReceiver {
         reached: false,
-        refusals,
+        rejected_recipients,
     };
     for error in http.into_iter().chain([pager, smtp]) {
         let mut fixture = failed(1, &error);

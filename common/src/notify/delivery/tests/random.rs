@@ -76,11 +76,11 @@ struct World {
     behaviors: BTreeMap<ChannelId, Behavior>,
     mailboxes: [Mailbox; RECIPIENTS.len()],
     /// The emails that recipients received, in order.
-    mails: Vec<(RowSubject, &'static str, u32)>,
+    mails: Vec<(OutboxEntrySubject, &'static str, u32)>,
     /// The permanent rejections, by notification and recipient.
-    refused: BTreeSet<(RowSubject, &'static str, u32)>,
+    refused: BTreeSet<(OutboxEntrySubject, &'static str, u32)>,
     /// Notifications that may be duplicated because of a crash or a lost response.
-    repeated: BTreeSet<(RowSubject, u32)>,
+    repeated: BTreeSet<(OutboxEntrySubject, u32)>,
     in_flight: Vec<OutboxEntry>,
     /// The number of transitions of each incident. The third resolves it.
     transitions: [u32; 4],
@@ -97,7 +97,7 @@ struct World {
     repeatable_keys: BTreeSet<String>,
     /// Queues in which a crash or a lost response hid the delivery of a fallback copy. If that copy
     /// is abandoned, the copies from another channel may repeat it or arrive out of order.
-    unconfirmed: BTreeSet<(RowSubject, ChannelId)>,
+    unconfirmed: BTreeSet<(OutboxEntrySubject, ChannelId)>,
     bodies: BTreeMap<String, String>,
     tried_at: BTreeMap<u64, Time>,
     held_until: BTreeMap<Destination, Time>,
@@ -180,7 +180,7 @@ impl World {
             self.accept(entry);
             return DeliveryOutcome::Delivered;
         }
-        let mut refusals = Vec::new();
+        let mut rejected_recipients = Vec::new();
         let mut reached = false;
         for (recipient, mailbox) in RECIPIENTS.into_iter().zip(self.mailboxes) {
             let is_addressed = match &entry.recipients.only {
@@ -208,14 +208,17 @@ impl World {
                 }
             };
             let receiver = recipient.to_owned();
-            refusals.push(Refusal { receiver, failure });
+            rejected_recipients.push(RejectedRecipient { receiver, failure });
         }
         if reached {
             self.accept(entry);
         }
-        match (reached, refusals.as_slice()) {
+        match (reached, rejected_recipients.as_slice()) {
             (true, []) => DeliveryOutcome::Delivered,
-            _ => DeliveryOutcome::ByReceiver { reached, refusals },
+            _ => DeliveryOutcome::ByReceiver {
+                reached,
+                rejected_recipients,
+            },
         }
     }
 
@@ -234,7 +237,7 @@ impl World {
             Behavior::Rejects(status) => DeliveryOutcome::of_status(status, None),
             Behavior::RejectsPermanently => permanent_failure(),
             Behavior::Misconfigured => {
-                DeliveryOutcome::Failed(Failure::new(FailureKind::Doubtful, "wrong password"))
+                DeliveryOutcome::Failed(Failure::new(FailureKind::ConfigError, "wrong password"))
             }
             Behavior::LosesResponse => {
                 self.deliver(&entry);
@@ -256,8 +259,8 @@ impl World {
         };
         let random = entry.id.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ index as u64;
         self.input(Input::Finished {
-            row: entry.id,
-            answer: outcome,
+            entry_id: entry.id,
+            outcome,
             random,
         });
     }
@@ -321,12 +324,12 @@ impl World {
             .fixture
             .dispatched
             .remove(index % self.fixture.dispatched.len());
-        let RowSubject::Incident(id) = &entry.subject else {
+        let OutboxEntrySubject::Incident(id) = &entry.subject else {
             panic!("an escalation step must belong to an incident");
         };
         let incident = usize::from(id.as_bytes()[0]);
         if self.acknowledged[incident] || self.transitions[incident] == 3 {
-            entry.state = RowState::Suppressed("taken, or over".to_owned());
+            entry.state = OutboxEntryState::Suppressed("taken, or over".to_owned());
         } else {
             assert!(
                 !self.escalated[incident],
@@ -429,16 +432,16 @@ impl World {
         for entry in &log {
             let accepted = self.accepted.iter().any(|t| t.key == entry.key);
             match &entry.state {
-                RowState::Pending => panic!("a settled entry is pending: {entry:?}"),
-                RowState::Sent(_) => {
+                OutboxEntryState::Pending => panic!("a settled entry is pending: {entry:?}"),
+                OutboxEntryState::Sent(_) => {
                     assert!(accepted, "marked as sent, but not accepted: {entry:?}")
                 }
-                RowState::Superseded(by) => {
+                OutboxEntryState::Superseded(by) => {
                     assert_eq!(entry.attempts, 0);
                     assert!(self.accepted.iter().any(|t| t.key == *by));
                 }
-                RowState::Dead(_) => check_copied(entry, &log),
-                RowState::Suppressed(_) => {
+                OutboxEntryState::Dead(_) => check_copied(entry, &log),
+                OutboxEntryState::Suppressed(_) => {
                     assert_eq!(
                         entry.purpose,
                         Purpose::Step,
@@ -455,7 +458,7 @@ impl World {
     /// Checks that each recipient of a sent email received it once and in order, or rejected it.
     fn check_mails(&self, log: &[&OutboxEntry]) {
         for recipient in RECIPIENTS {
-            let mut received: BTreeMap<&RowSubject, Vec<u32>> = BTreeMap::new();
+            let mut received: BTreeMap<&OutboxEntrySubject, Vec<u32>> = BTreeMap::new();
             for (subject, _, seq) in self.mails.iter().filter(|(_, to, _)| *to == recipient) {
                 received.entry(subject).or_default().push(*seq);
             }
@@ -473,7 +476,7 @@ impl World {
                 let is_whole = entry.recipients.only.is_none();
                 is_whole
                     && entry.channel == channel_id(1)
-                    && matches!(entry.state, RowState::Sent(_))
+                    && matches!(entry.state, OutboxEntryState::Sent(_))
             };
             for entry in log.iter().filter(sent) {
                 let got = received
@@ -486,7 +489,9 @@ impl World {
                     let is_individual = other.recipients.only.as_deref() == Some(recipient);
                     let is_same_transition =
                         other.subject == entry.subject && other.seq == entry.seq;
-                    is_individual && is_same_transition && matches!(other.state, RowState::Dead(_))
+                    is_individual
+                        && is_same_transition
+                        && matches!(other.state, OutboxEntryState::Dead(_))
                 });
                 assert!(
                     got || refused || given_up,
@@ -498,7 +503,7 @@ impl World {
 
     /// Checks that, after deduplication by key, each transition arrives once and in order.
     fn check_order(&self) {
-        let mut received: BTreeMap<(&RowSubject, Destination), Vec<u32>> = BTreeMap::new();
+        let mut received: BTreeMap<(&OutboxEntrySubject, Destination), Vec<u32>> = BTreeMap::new();
         let mut keys = BTreeSet::new();
         for entry in self.accepted.iter().filter(|entry| keys.insert(&entry.key)) {
             let line = received

@@ -2,25 +2,25 @@
 
 use super::*;
 
-fn rejection(receiver: &str, kind: FailureKind, text: &str) -> Refusal {
-    Refusal {
+fn rejection(receiver: &str, kind: FailureKind, text: &str) -> RejectedRecipient {
+    RejectedRecipient {
         receiver: receiver.to_owned(),
         failure: Failure::new(kind, text),
     }
 }
 
-fn delivered_except(refusals: Vec<Refusal>) -> DeliveryOutcome {
+fn delivered_except(rejected_recipients: Vec<RejectedRecipient>) -> DeliveryOutcome {
     DeliveryOutcome::ByReceiver {
         reached: true,
-        refusals,
+        rejected_recipients,
     }
 }
 
-fn full(receiver: &str) -> Refusal {
+fn full(receiver: &str) -> RejectedRecipient {
     rejection(receiver, FailureKind::Transient, "452 mailbox full")
 }
 
-fn gone(receiver: &str) -> Refusal {
+fn gone(receiver: &str) -> RejectedRecipient {
     rejection(receiver, FailureKind::Permanent, "550 no such mailbox")
 }
 
@@ -35,7 +35,7 @@ fn only_temporarily_rejected_recipients_are_retried() {
         fixture.finish(1, delivered_except(vec![gone("ann"), full("bob")])),
         NONE
     );
-    assert_eq!(fixture.state(1), &RowState::Sent(START));
+    assert_eq!(fixture.state(1), &OutboxEntryState::Sent(START));
     let individual = fixture.stored[&FIRST_CREATED].clone();
     assert_eq!(individual.recipients.only.as_deref(), Some("bob"));
     assert_eq!(
@@ -92,9 +92,12 @@ fn a_delayed_recipient_gets_the_resolution_in_order_without_delaying_others() {
 fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
     let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
-    let refusals = vec![full("bob"), gone("ann")];
+    let rejected_recipients = vec![full("bob"), gone("ann")];
     let reached = false;
-    let outcome = DeliveryOutcome::ByReceiver { reached, refusals };
+    let outcome = DeliveryOutcome::ByReceiver {
+        reached,
+        rejected_recipients,
+    };
     assert_eq!(fixture.finish(1, outcome), NONE);
     let entry = &fixture.stored[&1];
     assert_eq!(entry.recipients.without, ["ann"]);
@@ -103,12 +106,18 @@ fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
         "ann: 550 no such mailbox; bob: 452 mailbox full"
     );
     assert_eq!(fixture.wait(10), [1]);
-    let refusals = vec![gone("bob")];
+    let rejected_recipients = vec![gone("bob")];
     assert_eq!(
-        fixture.finish(1, DeliveryOutcome::ByReceiver { reached, refusals }),
+        fixture.finish(
+            1,
+            DeliveryOutcome::ByReceiver {
+                reached,
+                rejected_recipients
+            }
+        ),
         [FIRST_CREATED]
     );
-    assert!(matches!(fixture.state(1), RowState::Dead(_)));
+    assert!(matches!(fixture.state(1), OutboxEntryState::Dead(_)));
     let copy = &fixture.stored[&FIRST_CREATED];
     assert_eq!(copy.purpose, Purpose::Fallback(channel_id(A)));
     assert_eq!(
@@ -124,21 +133,21 @@ fn a_configuration_error_does_not_end_retries_of_temporary_rejections() {
     fixture.add(vec![opened(1, 1, A)]);
     let rejected = DeliveryOutcome::ByReceiver {
         reached: false,
-        refusals: vec![
-            rejection("ann", FailureKind::Doubtful, "504 Helo command rejected"),
+        rejected_recipients: vec![
+            rejection("ann", FailureKind::ConfigError, "504 Helo command rejected"),
             full("bob"),
         ],
     };
     fixture.finish(1, rejected.clone());
-    fixture.wait(2 * DOUBT.as_secs());
+    fixture.wait(2 * CONFIG_ERROR_RETRY.as_secs());
     fixture.finish(1, rejected);
-    assert_eq!(fixture.stored[&1].state, RowState::Pending);
+    assert_eq!(fixture.stored[&1].state, OutboxEntryState::Pending);
 }
 
 #[test]
 fn a_test_is_not_retried_after_a_temporary_rejection() {
     let mut fixture = Fixture::new();
-    let test = crate::notify::plan::test_row(channel_id(B), "one", 1, START);
+    let test = crate::notify::plan::channel_test_entry(channel_id(B), "one", 1, START);
     fixture.add(vec![test]);
     fixture.finish(1, delivered_except(vec![full("bob")]));
     assert!(fixture.stored.is_empty());
@@ -150,8 +159,8 @@ fn the_backlog_of_one_recipient_does_not_block_the_channel() {
     let entries: Vec<OutboxEntry> = (0..20).map(|n| opened(n, n as u8, B)).collect();
     let mut tried = fixture.add(entries);
     while let Some(id) = tried.pop() {
-        let refusals = (0..12).map(|n| full(&n.to_string())).collect();
-        tried.extend(fixture.finish(id, delivered_except(refusals)));
+        let rejected_recipients = (0..12).map(|n| full(&n.to_string())).collect();
+        tried.extend(fixture.finish(id, delivered_except(rejected_recipients)));
     }
     let individual = fixture.wait(60);
     assert_eq!(individual.len(), Limits::default().per_channel);
@@ -160,8 +169,9 @@ fn the_backlog_of_one_recipient_does_not_block_the_channel() {
 
 #[test]
 fn rejections_are_summarized_in_one_line_of_limited_length() {
-    let refusals: Vec<Refusal> = (0..50).map(|n| full(&format!("r{n}"))).collect();
-    let summary = Refusal::told(&refusals);
+    let rejected_recipients: Vec<RejectedRecipient> =
+        (0..50).map(|n| full(&format!("r{n}"))).collect();
+    let summary = RejectedRecipient::summary(&rejected_recipients);
     assert!(
         summary.starts_with("r0: 452 mailbox full; r1: "),
         "{summary}"

@@ -1,6 +1,6 @@
 use super::*;
 use crate::notify::channel::{Channel, ChannelKind, Sealed};
-use crate::notify::plan::test_row;
+use crate::notify::plan::channel_test_entry;
 use crate::notify::service::slack::SLACK;
 use crate::notify::testkit::service_channel;
 
@@ -76,7 +76,7 @@ fn saving_the_channel_ends_the_backoff() {
 fn a_test_is_sent_during_the_backoff_and_ends_it_only_if_it_succeeds() {
     let mut fixture = backed_off();
     for (id, status, requests) in [(100, 400, 1), (101, 200, 41)] {
-        let test = test_row(channel_id(B), &id.to_string(), id, fixture.now);
+        let test = channel_test_entry(channel_id(B), &id.to_string(), id, fixture.now);
         assert_eq!(fixture.add(vec![test]), [id]);
         assert_eq!(respond(&mut fixture, vec![id], status, 5), requests);
     }
@@ -146,7 +146,7 @@ fn the_fallback_gets_its_copies_during_the_backoff() {
             started.extend(fixture.finish(id, DeliveryOutcome::of_status(status, None)));
         }
     }
-    assert!((COPY..COPY + 40).all(|id| matches!(fixture.state(id), RowState::Sent(_))));
+    assert!((COPY..COPY + 40).all(|id| matches!(fixture.state(id), OutboxEntryState::Sent(_))));
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn notifications_expire_during_the_backoff_without_a_request_each() {
     let started = fixture.wait(EXPIRY.as_secs());
     assert_eq!(respond(&mut fixture, started, 400, 0), 1);
     assert!(fixture.stored.is_empty());
-    let dead = RowState::Dead("gave up after 24h: HTTP 400".to_owned());
+    let dead = OutboxEntryState::Dead("gave up after 24h: HTTP 400".to_owned());
     assert!(fixture.log.values().all(|entry| entry.state == dead));
 }
 

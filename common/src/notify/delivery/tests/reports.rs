@@ -1,7 +1,7 @@
 use super::*;
 
 fn report(id: u64, channel: u8) -> OutboxEntry {
-    let subject = RowSubject::Report(id.to_string());
+    let subject = OutboxEntrySubject::Report(id.to_string());
     crate::report::outbox_entry(id, subject, channel_id(channel), String::new(), START)
 }
 

@@ -29,7 +29,7 @@ fn old_resolved_incidents_share_a_digest_and_an_open_one_keeps_its_alert() {
     assert_eq!(fixture.wait(10), NONE);
     assert_eq!(fixture.digests, [[1, 2, 4, 5]; 2]);
     fixture.deliver(1);
-    assert!((1..=5).all(|id| matches!(fixture.state(id), RowState::Sent(_))));
+    assert!((1..=5).all(|id| matches!(fixture.state(id), OutboxEntryState::Sent(_))));
 }
 
 #[test]

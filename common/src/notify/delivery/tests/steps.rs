@@ -75,7 +75,7 @@ fn a_fired_step_precedes_the_resolution_and_expires_a_day_after_firing() {
     assert_eq!(fixture.add(vec![fired(step, now)]), [1]);
     assert_eq!(fixture.add(vec![resolved(2, 1, B)]), NONE);
     fixture.fail(1);
-    assert_eq!(fixture.state(1), &RowState::Pending);
+    assert_eq!(fixture.state(1), &OutboxEntryState::Pending);
     assert_eq!(fixture.wait(10), [1]);
     assert_eq!(fixture.deliver(1), [2]);
     fixture.deliver(2);
@@ -89,7 +89,7 @@ fn a_step_that_its_owner_withholds_leaves_the_outbox_with_the_reason() {
     fixture.add(vec![step.clone()]);
     fixture.dispatched_after(60);
     assert_eq!(fixture.add(vec![suppressed(step)]), NONE);
-    let reason = RowState::Suppressed("ada acknowledged it".to_owned());
+    let reason = OutboxEntryState::Suppressed("ada acknowledged it".to_owned());
     assert_eq!(fixture.state(1), &reason);
     assert!(fixture.stored.is_empty());
 }
@@ -118,7 +118,7 @@ fn a_newer_step_supersedes_a_waiting_one() {
     let newer = step_entry(3, 1, 2, 120);
     let key = newer.key.clone();
     fixture.add(vec![newer]);
-    assert_eq!(fixture.state(1), &RowState::Superseded(key));
+    assert_eq!(fixture.state(1), &OutboxEntryState::Superseded(key));
     assert_eq!(fixture.dispatched_after(60), [2]);
     assert_eq!(fixture.dispatched_after(60), [3]);
 }
@@ -130,9 +130,9 @@ fn a_dispatched_step_is_not_superseded() {
     fixture.add(vec![step.clone()]);
     assert_eq!(fixture.dispatched_after(60), [1]);
     fixture.add(vec![step_entry(2, 1, 2, 120)]);
-    assert_eq!(fixture.state(1), &RowState::Pending);
+    assert_eq!(fixture.state(1), &OutboxEntryState::Pending);
     fixture.add(vec![suppressed(step)]);
-    assert!(matches!(fixture.state(1), RowState::Suppressed(_)));
+    assert!(matches!(fixture.state(1), OutboxEntryState::Suppressed(_)));
     assert_eq!(fixture.dispatched_after(60), [2]);
 }
 
@@ -153,7 +153,7 @@ fn a_restart_dispatches_waiting_steps_again_and_settles_decided_ones() {
     fixture.dispatched.clear();
     assert_eq!(fixture.restart(), [3]);
     assert_eq!(ids(fixture.dispatched.clone()), [1]);
-    assert!(matches!(fixture.state(2), RowState::Suppressed(_)));
+    assert!(matches!(fixture.state(2), OutboxEntryState::Suppressed(_)));
 }
 
 #[test]

@@ -69,7 +69,7 @@ fn a_failed_digest_is_retried_as_a_digest_and_then_copied() {
 #[test]
 fn a_test_and_other_channels_do_not_wait() {
     let mut fixture = storm();
-    let subject = RowSubject::Test("t".to_owned());
+    let subject = OutboxEntrySubject::Test("t".to_owned());
     assert_eq!(
         fixture.add(vec![OutboxEntry {
             subject,

@@ -88,7 +88,7 @@ fn a_rejected_resolution_does_not_block_the_opening_and_is_dropped_for_people() 
             [DOWN]
         );
         assert_eq!(fixture.deliver(DOWN), NONE);
-        let is_superseded = matches!(fixture.state(UP), RowState::Superseded(_));
+        let is_superseded = matches!(fixture.state(UP), OutboxEntryState::Superseded(_));
         assert_eq!(is_superseded, is_read_by_people);
         assert_eq!(fixture.wait(3600) == [UP], !is_read_by_people);
     }

@@ -2,7 +2,7 @@ use super::*;
 use crate::notify::delivery::unstored::{NextAttempt, UnstoredDelivery};
 use crate::notify::routing::Routing;
 use crate::notify::testkit::{add_rotation, route, routing};
-use crate::storage::outage::Outage;
+use crate::storage::outage::StoreOutage;
 
 const FALLBACK: u8 = 9;
 
@@ -19,7 +19,7 @@ fn shared_fallback() -> Routing {
 }
 
 fn start(routing: &Routing) -> (UnstoredDelivery, Vec<OutboxEntry>) {
-    let (_, entries) = Outage::new(1, START).open("down", routing, START);
+    let (_, entries) = StoreOutage::new(1, START).open("down", routing, START);
     (UnstoredDelivery::new(&entries, routing), entries)
 }
 
@@ -57,7 +57,7 @@ fn every_failure_causes_one_copy_and_only_temporary_ones_are_retried() {
     for (kind, retries) in [
         (FailureKind::Transient, 1),
         (FailureKind::Rejected, 1),
-        (FailureKind::Doubtful, 1),
+        (FailureKind::ConfigError, 1),
         (FailureKind::Permanent, 0),
         (FailureKind::Gone, 0),
         (FailureKind::Unreachable, 1),
@@ -65,11 +65,14 @@ fn every_failure_causes_one_copy_and_only_temporary_ones_are_retried() {
     ] {
         cases.push((failure_of(kind), retries, 1));
         for reached in [false, true] {
-            let refusals = vec![Refusal {
+            let rejected_recipients = vec![RejectedRecipient {
                 receiver: "ann@example.com".to_owned(),
                 failure: Failure::new(kind, "error"),
             }];
-            let outcome = DeliveryOutcome::ByReceiver { reached, refusals };
+            let outcome = DeliveryOutcome::ByReceiver {
+                reached,
+                rejected_recipients,
+            };
             cases.push((outcome, retries, usize::from(!reached)));
         }
     }
@@ -120,6 +123,6 @@ fn the_backoff_depends_on_the_failure() {
     assert!(unreachable.windows(2).all(|it| it[1] - it[0] <= 30));
     let paused = DeliveryOutcome::of_status(429, Some(Duration::from_secs(20)));
     assert_eq!(schedule(&paused)[..4], [0, 20, 40, 70]);
-    let wrong_password = schedule(&failure_of(FailureKind::Doubtful));
+    let wrong_password = schedule(&failure_of(FailureKind::ConfigError));
     assert_eq!(wrong_password.last(), Some(&256));
 }

@@ -4,7 +4,7 @@ use vigilmon_model::outcome::ReasonCode;
 
 use super::*;
 use crate::notify::dependencies::{self, Ancestor, Observed};
-use crate::notify::explain::{By, explain_incident};
+use crate::notify::explain::{SelectedBy, explain_incident};
 use crate::notify::message::Message;
 use crate::notify::service::twilio_call::TWILIO_CALL;
 use crate::notify::testkit::{channel, service_channel, system_incident};
@@ -140,8 +140,8 @@ fn a_member_of_two_rotations_is_notified_once_and_explained_with_both() {
     outage.transition(Opened);
     assert_eq!(outage.entries.len(), 1);
     let explanation = explain_incident(&outage.incident, &[], &outage.routing);
-    let rotations = [8, 9].map(|n| By::Rotation(channel_id(n)));
-    assert_eq!(explanation.heard[0].by[1..], rotations);
+    let rotations = [8, 9].map(|n| SelectedBy::Rotation(channel_id(n)));
+    assert_eq!(explanation.selected[0].by[1..], rotations);
 }
 
 #[test]
@@ -336,7 +336,7 @@ fn hand_over(outage: &mut Outage, minute: u32) -> Vec<String> {
     let now = START + MINUTE * minute;
     outage.routing.set_on_call(NONE, now);
     let (monitor, routing) = (incident(Scope::Global), &outage.routing);
-    let to = plan::outage_channels(&Case::of(&monitor), &[channel_id(9)], routing);
+    let to = plan::outage_channels(&MatchInput::of(&monitor), &[channel_id(9)], routing);
     let to: Vec<ChannelId> = to.into_iter().collect();
     let (open, ids) = (&mut outage.incident, &mut counter(&mut outage.last_id));
     let mut titles = Vec::new();
@@ -344,7 +344,7 @@ fn hand_over(outage: &mut Outage, minute: u32) -> Vec<String> {
         let entry = audience::postponed(&entry, &[], routing, now).unwrap();
         let due = entry.next_at;
         let sent = decide(entry, open, &to, routing, due, ids).remove(0);
-        assert!(sent.state == RowState::Pending && !sent.is_waiting());
+        assert!(sent.state == OutboxEntryState::Pending && !sent.is_waiting());
         assert_eq!([sent.channel], to[..]);
         let body = Body::from_json(&sent.body).unwrap();
         titles.push(Message::render(&body, &sent.region_names, None).title);

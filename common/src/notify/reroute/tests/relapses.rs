@@ -143,7 +143,7 @@ fn an_undelivered_relapse_is_repeated_as_an_update_despite_the_event_filter() {
     let mut outage = Outage::open(vec![without_updates(&[1])]);
     outage.relapse_at(20);
     let incident = receipts::record(&outage.incident, outage.entries.last().unwrap()).unwrap();
-    let again = resend::row(
+    let again = resend::entry(
         &incident,
         channel_id(1),
         &outage.routing,

@@ -72,7 +72,7 @@ impl World {
     }
 
     fn input(&mut self, at: usize, input: Input) {
-        let now = Moment {
+        let now = ClockReading {
             wall: Time::EPOCH + self.elapsed,
             monotonic: self.elapsed,
         };

@@ -9,7 +9,7 @@ use vigilmon_model::monitor::Severity;
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::time::Time;
 
-use crate::incident::{Incident, IncidentStatus, Scope, Subject, SystemFacts};
+use crate::incident::{Incident, IncidentStatus, Scope, Subject, SystemDetails};
 use crate::silence::Window;
 use crate::status_page::PublicStatus::{self, Degraded, Down, Maintenance, Unknown, Up};
 use crate::status_page::mailing::{
@@ -193,8 +193,8 @@ fn the_hold_of_a_flapping_incident_is_not_part_of_an_outage() {
         IncidentId::from_bytes([1; 16]),
         Scope::Global,
         Severity::Critical,
-        Subject::System(SystemFacts {
-            about: String::new(),
+        Subject::System(SystemDetails {
+            resource: String::new(),
             summary: String::new(),
             affected: Vec::new(),
             project: Default::default(),

@@ -133,14 +133,14 @@ fn it_marks_its_period_and_leaves_the_current_status() {
         assert_eq!(periods, [(hour(from), last, true)]);
 
         let measured = EntryStatus {
-            standing: PageEntryStatus {
+            status: PageEntryStatus {
                 status: PublicStatus::Up,
                 since: hour(1),
             },
             inactivity: None,
         };
         let shown = page.details.affected(&page.posts).status(ENTRY, measured);
-        assert_eq!(shown.standing, measured.standing);
+        assert_eq!(shown.status, measured.status);
     }
 }
 

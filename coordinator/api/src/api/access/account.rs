@@ -68,7 +68,7 @@ impl AccountAccess {
             engine: api.engine.clone(),
             key: api.key.clone(),
             mailer,
-            sign_up: api.surroundings.sign_up,
+            sign_up: api.server_info.sign_up,
             reserved_names,
             hasher,
             limits: Arc::default(),

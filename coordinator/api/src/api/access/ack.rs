@@ -79,7 +79,7 @@ impl AckLink {
         let mut results = futures_util::stream::iter(commands).buffer_unordered(CONCURRENCY);
         while let Some(result) = results.next().await {
             match result {
-                Ok(_) | Err(CommandError::Refused { .. } | CommandError::NotFound { .. }) => {}
+                Ok(_) | Err(CommandError::Rejected { .. } | CommandError::NotFound { .. }) => {}
                 Err(error) => return Err(LinkError::Unavailable(error.into())),
             }
         }

@@ -12,10 +12,10 @@ use vigilmon_common::session::admission::Fences;
 use vigilmon_common::session::assignment::{Reject, Snapshot};
 use vigilmon_common::session::messages::{AddressReport, Health};
 use vigilmon_common::vote::SummaryEntry;
-use vigilmon_engine::engine::HandedOver;
+use vigilmon_engine::engine::SubmittedResults;
 use vigilmon_runtime::clock::SharedClock;
 
-pub use vigilmon_engine::engine::{Arrival, CommandError, SESSION_QUEUE, ToAgent};
+pub use vigilmon_engine::engine::{CommandError, ConnectingAgent, SESSION_QUEUE, ToAgent};
 pub use vigilmon_store::AgentTokenRecord;
 
 access! {
@@ -30,19 +30,19 @@ impl AgentAccess {
         pub fn is_live(agent: AgentId, session: SessionId) -> bool;
         pub fn is_checked_from(monitor: MonitorId, region: &Region) -> bool;
         pub fn record_agent_clock(agent: AgentId, reading: Reading);
-        pub fn agent_said(agent: AgentId, health: Option<Health>, rejected: Option<Vec<Reject>>);
-        pub fn answer(nonce: u64, result: Result<CheckResult, Reason>);
+        pub fn record_agent_status(agent: AgentId, health: Option<Health>, rejected: Option<Vec<Reject>>);
+        pub fn deliver_result(nonce: u64, result: Result<CheckResult, Reason>);
     }
 
     delegate! {
         pub async fn connect(
-            arrival: Arrival, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>
+            arrival: ConnectingAgent, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>
         ) -> Result<Snapshot, CommandError>;
         pub async fn disconnect(agent: AgentId, session: SessionId);
         pub async fn snapshot(agent: AgentId) -> Result<Snapshot, CommandError>;
         pub async fn report_address(agent: AgentId, report: AddressReport) -> Result<(), CommandError>;
         pub async fn summary(agent: AgentId, entries: Vec<SummaryEntry>) -> Result<(), CommandError>;
-        pub async fn results(region: &Region, results: Vec<CheckResult>) -> Result<HandedOver, CommandError>;
+        pub async fn results(region: &Region, results: Vec<CheckResult>) -> Result<SubmittedResults, CommandError>;
         pub async fn backfill(region: &Region, results: Vec<CheckResult>) -> Result<(), CommandError>;
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use url::Url;
 use vigilmon_common::account::{
-    Account, AccountError, Email, Identity, Joiner, LinkTarget, MemberRole,
+    Account, AccountError, Email, Identity, Invitee, LinkTarget, MemberRole,
 };
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::oidc::claims::Profile;
@@ -164,14 +164,14 @@ impl OidcAccess {
                 (account.email.clone(), Some(session))
             }
             Decision::Accept { account, secret } => {
-                let joiner = Joiner::Account(account.email.clone());
-                joined = Some(engine.accept_invitation(secret, joiner).await?.0);
+                let invitee = Invitee::Account(account.email.clone());
+                joined = Some(engine.accept_invitation(secret, invitee).await?.0);
                 let session = engine.start_session(account.credentials(), None).await?;
                 (account.email.clone(), Some(session))
             }
             Decision::CreateInvited { email, secret } => {
-                let joiner = Joiner::Identity(identity);
-                let (project, session) = engine.accept_invitation(secret, joiner).await?;
+                let invitee = Invitee::Identity(identity);
+                let (project, session) = engine.accept_invitation(secret, invitee).await?;
                 joined = Some(project);
                 (email.clone(), session)
             }

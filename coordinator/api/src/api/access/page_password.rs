@@ -215,7 +215,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 mod tests {
     use vigilmon_common::id::MonitorId;
     use vigilmon_common::name::Name;
-    use vigilmon_common::status_page::{Known, StatusPageDraft};
+    use vigilmon_common::status_page::{StatusPageDraft, ValidationContext};
 
     use super::*;
 
@@ -227,7 +227,7 @@ mod tests {
             password: Some(PasswordHash::new("hash".to_owned())),
             ..StatusPageDraft::default()
         };
-        let known = Known {
+        let known = ValidationContext {
             watched: &|name| Some((MonitorId::from_bytes([1; 16]), Name::parse(name).ok()?)),
             public_url: "",
         };

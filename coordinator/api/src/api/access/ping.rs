@@ -12,7 +12,7 @@ use vigilmon_store::secret::SecretKey;
 use vigilmon_store::token;
 
 pub use vigilmon_engine::engine::{
-    CommandError, InFlightPing, IntakeStatus, PingRefusal, PingRequest, PingTarget, SlugRefusal,
+    CommandError, InFlightPing, IntakeStatus, PingRejection, PingRequest, PingTarget, SlugRejection,
 };
 
 /// A heartbeat that is created by a ping expects a daily job.
@@ -28,12 +28,12 @@ impl PingAccess {
     delegate! {
         pub fn intake() -> &IntakeStatus;
         pub fn find_ping(token: &str) -> Option<PingTarget>;
-        pub fn find_slug(key: &str, slug: &str) -> Result<PingTarget, SlugRefusal>;
+        pub fn find_slug(key: &str, slug: &str) -> Result<PingTarget, SlugRejection>;
         pub fn begin_ping(heartbeat: MonitorId) -> InFlightPing;
     }
 
     delegate! {
-        pub async fn ping(ping: InFlightPing, request: PingRequest) -> Result<(), PingRefusal>;
+        pub async fn ping(ping: InFlightPing, request: PingRequest) -> Result<(), PingRejection>;
     }
 
     pub fn http_metrics(&self) -> &Arc<HttpMetrics> {
@@ -74,8 +74,8 @@ impl PingAccess {
         let engine = self.engine().in_owner_of(&Key::Secret(digest));
         // A key that was rotated meanwhile must not create a heartbeat in `default`.
         if engine.ping_key().is_none_or(|key| key.digest != digest) {
-            return Err(CommandError::Refused {
-                message: SlugRefusal::UnknownKey.to_string(),
+            return Err(CommandError::Rejected {
+                message: SlugRejection::UnknownKey.to_string(),
                 hint: String::new(),
             });
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::project::Project;
 use vigilmon_common::time::Time;
-use vigilmon_common::web_session::LinkRefused;
+use vigilmon_common::web_session::LinkRejection;
 use vigilmon_engine::engine::Handle;
 use vigilmon_store::Role;
 
@@ -44,7 +44,7 @@ impl SessionAccess {
     }
 
     /// Checks a link without using it.
-    pub fn check_link(&self, link: &str) -> Result<(), LinkRefused> {
+    pub fn check_link(&self, link: &str) -> Result<(), LinkRejection> {
         self.sessions.look(link, self.now())
     }
 
@@ -54,7 +54,7 @@ impl SessionAccess {
     }
 
     /// Uses a link, and returns the session's secret.
-    pub fn follow_link(&self, link: &str) -> Result<String, LinkRefused> {
+    pub fn follow_link(&self, link: &str) -> Result<String, LinkRejection> {
         self.sessions.follow(link, self.now())
     }
 

@@ -17,14 +17,17 @@ pub(super) struct RegionGrowth(BTreeMap<Region, (Name, isize)>);
 impl RegionGrowth {
     pub(super) fn of(plan: &Plan) -> Self {
         let mut regions = BTreeMap::new();
-        for monitor in plan.monitors.iter().map(|save| &save.now) {
+        for monitor in plan.monitors.iter().map(|save| &save.after) {
             for region in active_regions(monitor) {
                 let first = || (monitor.spec.name.clone(), 0);
                 regions.entry(region.clone()).or_insert_with(first).1 += 1;
             }
         }
-        let replaced = plan.monitors.iter().filter_map(|save| save.former.as_ref());
-        for region in replaced.chain(&plan.gone).flat_map(|it| active_regions(it)) {
+        let replaced = plan.monitors.iter().filter_map(|save| save.before.as_ref());
+        for region in replaced
+            .chain(&plan.removed_monitors)
+            .flat_map(|it| active_regions(it))
+        {
             if let Some((_, growth)) = regions.get_mut(region) {
                 *growth -= 1;
             }

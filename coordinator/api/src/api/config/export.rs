@@ -14,7 +14,7 @@ use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, StoredValue};
 use vigilmon_common::notify::service::URL;
 use vigilmon_common::objective::Objective;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::references::existing;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::time::Time;
@@ -196,7 +196,7 @@ impl Export<'_> {
             }
         }
         if !ad_hoc.is_empty() {
-            let count = counted(ad_hoc.len(), "one-time silence");
+            let count = pluralize(ad_hoc.len(), "one-time silence");
             parts.omit(format!("{count}: see `vigilmon silence list`"));
         }
     }

@@ -47,7 +47,7 @@ pub(super) struct ChangeList {
 impl ChangeList {
     /// `current` is the configuration that the plan was computed on.
     pub(super) fn of(current: &Configuration, plan: &Plan) -> Self {
-        let saved = plan.channels.iter().map(|save| &save.now);
+        let saved = plan.channels.iter().map(|save| &save.after);
         let all = current.channels.values().chain(saved);
         Self {
             channels: all.map(|c| (c.id, c.name.clone())).collect(),
@@ -85,37 +85,46 @@ impl ChangeList {
         let mut steps = Vec::new();
         for save in &plan.regions {
             let changes = self.changes(save, Self::region);
-            steps.push(step(Object::Region, &save.now.region, save, changes));
+            steps.push(step(Object::Region, &save.after.region, save, changes));
         }
         for save in &plan.channels {
             let mut changes = self.changes(save, Self::channel);
-            let before = self.reports.get(&save.now.id).cloned();
-            let update = plan.reports.get(&save.now.id).cloned().unwrap_or_default();
+            let before = self.reports.get(&save.after.id).cloned();
+            let update = plan
+                .reports
+                .get(&save.after.id)
+                .cloned()
+                .unwrap_or_default();
             let after = update.over(before.as_ref());
             let report = Save {
-                former: save.former.as_ref().map(|_| before.as_ref()),
-                now: after,
+                before: save.before.as_ref().map(|_| before.as_ref()),
+                after,
             };
             changes.extend(self.changes(&report, |_, it| report_fields(*it)));
-            if let Some(&now) = plan.notify_shifts.get(&save.now.id) {
-                let former = save.former.as_ref().map(|_| !now);
-                changes
-                    .extend(self.changes(&Save { former, now }, |_, it| vec![notify_shifts(*it)]));
+            if let Some(&now) = plan.notify_shifts.get(&save.after.id) {
+                let former = save.before.as_ref().map(|_| !now);
+                changes.extend(self.changes(
+                    &Save {
+                        before: former,
+                        after: now,
+                    },
+                    |_, it| vec![notify_shifts(*it)],
+                ));
             }
-            if let Some(former) = &save.former {
-                add_channel_secret(&mut changes, former, &save.now);
+            if let Some(former) = &save.before {
+                add_channel_secret(&mut changes, former, &save.after);
             }
-            steps.push(step(Object::Channel, &save.now.name, save, changes));
+            steps.push(step(Object::Channel, &save.after.name, save, changes));
         }
         for save in &plan.routes {
             let changes = self.changes(save, Self::route);
-            steps.push(step(Object::Route, &save.now.name, save, changes));
+            steps.push(step(Object::Route, &save.after.name, save, changes));
         }
         for save in &plan.monitors {
             let changes = self.changes(save, |list, it| list.monitor(it));
-            let name = &save.now.spec.name;
+            let name = &save.after.spec.name;
             steps.push(v1::ConfigStep {
-                advice: all_advice(&save.now.spec.expand()),
+                advice: all_advice(&save.after.spec.expand()),
                 ..step(Object::Monitor, name, save, changes)
             });
         }
@@ -128,43 +137,46 @@ impl ChangeList {
                 .unwrap_or_default(),
             ..removal(object, name)
         };
-        let removed = plan.gone.iter().map(|removed| &removed.spec.name);
+        let removed = plan
+            .removed_monitors
+            .iter()
+            .map(|removed| &removed.spec.name);
         steps.extend(removed.map(|name| removal(Object::Monitor, name)));
         for save in &plan.heartbeats {
             let changes = self.changes(save, |list, it| list.heartbeat(it));
-            let name = &save.now.spec.name;
+            let name = &save.after.spec.name;
             let mut step = step(Object::Heartbeat, name, save, changes);
             if save
-                .former
+                .before
                 .as_ref()
-                .is_some_and(|former| save.now.replaces_token_of(former))
+                .is_some_and(|former| save.after.replaces_token_of(former))
             {
                 TOKEN_WARNING.clone_into(&mut step.advice);
             }
             steps.push(step);
         }
         let removed = plan
-            .gone_heartbeats
+            .removed_heartbeats
             .iter()
             .map(|removed| &removed.spec.name);
         steps.extend(removed.map(|name| removal(Object::Heartbeat, name)));
         for save in &plan.status_pages {
             let mut changes = self.changes(save, Self::status_page);
-            if let Some(details) = plan.page_details.get(&save.now.id) {
+            if let Some(details) = plan.page_details.get(&save.after.id) {
                 changes.extend(self.changes(details, |_, it| detail_fields(it)));
             }
-            steps.push(step(Object::StatusPage, &save.now.slug, save, changes));
+            steps.push(step(Object::StatusPage, &save.after.slug, save, changes));
         }
         for save in &plan.silences {
             let changes = self.changes(save, Self::silence);
             steps.push(v1::ConfigStep {
-                object: save.now.kind().to_owned(),
-                ..step(Object::Silence, &save.now.name(), save, changes)
+                object: save.after.kind().to_owned(),
+                ..step(Object::Silence, &save.after.name(), save, changes)
             });
         }
         for save in &extras.objectives {
             let changes = self.changes(save, |_, it| objective_fields(it));
-            steps.push(step(Object::Objective, &save.now.name, save, changes));
+            steps.push(step(Object::Objective, &save.after.name, save, changes));
         }
         steps
     }
@@ -211,10 +223,10 @@ impl ChangeList {
         save: &Save<T>,
         fields: impl Fn(&Self, &T) -> Vec<Field>,
     ) -> Vec<v1::ConfigChange> {
-        let Some(former) = save.former.as_ref().filter(|_| self.remaining_bytes > 0) else {
+        let Some(former) = save.before.as_ref().filter(|_| self.remaining_bytes > 0) else {
             return Vec::new();
         };
-        let (before, after) = (fields(self, former), fields(self, &save.now));
+        let (before, after) = (fields(self, former), fields(self, &save.after));
         self.differences(&before, &after)
     }
 
@@ -456,7 +468,7 @@ fn step<T>(
     save: &Save<T>,
     changes: Vec<v1::ConfigChange>,
 ) -> v1::ConfigStep {
-    let action = if save.former.is_some() {
+    let action = if save.before.is_some() {
         v1::ConfigAction::Update
     } else {
         v1::ConfigAction::Create

@@ -15,7 +15,7 @@ pub(super) fn warn(steps: &mut [v1::ConfigStep], extras: &PlanExtras, after: &Co
         .iter_mut()
         .filter(|it| it.object == Object::Objective.as_str());
     for (step, save) in steps.zip(&extras.objectives) {
-        for warning in save.now.warnings(after.watched().map(|it| it.labels)) {
+        for warning in save.after.warnings(after.watched().map(|it| it.labels)) {
             add_warning(&mut step.advice, &warning);
         }
     }
@@ -30,10 +30,10 @@ pub(super) fn notes(
     if stored.is_empty() {
         return Vec::new();
     }
-    let saved = |id| extras.objectives.iter().find(|it| it.now.id == id);
+    let saved = |id| extras.objectives.iter().find(|it| it.after.id == id);
     let versions = stored
         .iter()
-        .map(|it| (it, saved(it.id).map_or(it, |save| &save.now)));
+        .map(|it| (it, saved(it.id).map_or(it, |save| &save.after)));
     let has_new_selector = versions.clone().any(|(old, new)| old.labels != new.labels);
     let labels: HashMap<_, _> = after.watched().map(|it| (it.id, it.labels)).collect();
     let changes = before.watched().filter_map(|watched| {

@@ -7,7 +7,7 @@ use vigilmon_common::fleet::built_in::BuiltInQuorum;
 use vigilmon_common::fleet::coverage::RegionChange;
 use vigilmon_common::monitor::{CompactMonitor, Kind, Monitor, MonitorSpec};
 use vigilmon_common::name::{Name, Region};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
@@ -55,12 +55,12 @@ async fn plan_and_apply(
     if !skipped.is_empty() {
         response.warnings.push(format!(
             "skipped {} that an untrusted project can run only in its own regions: {}",
-            counted(skipped.len(), "monitor"),
+            pluralize(skipped.len(), "monitor"),
             abbreviated(skipped.iter().map(Name::as_str)),
         ));
     }
     let mut outvoted = BuiltInQuorum::new(ctx.built_in_regions());
-    for spec in plan.monitors.iter().map(|save| &save.now.spec) {
+    for spec in plan.monitors.iter().map(|save| &save.after.spec) {
         outvoted.add(&spec.name, spec.quorum, &spec.regions, None);
     }
     if let Some((problem, fix)) = outvoted.warning() {
@@ -140,8 +140,8 @@ fn plan(
         }
         match changed {
             Ok(Some(spec)) => plan.monitors.push(Save {
-                former: Some(Arc::clone(former)),
-                now: CompactMonitor::shared(&Monitor {
+                before: Some(Arc::clone(former)),
+                after: CompactMonitor::shared(&Monitor {
                     spec,
                     ..full.saved_again(now)
                 }),

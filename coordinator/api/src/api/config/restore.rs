@@ -10,7 +10,7 @@ use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::name::Name;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::name_list;
-use vigilmon_common::references::restore::Lost;
+use vigilmon_common::references::restore::RemovedReferences;
 use vigilmon_common::removal::{Cause, missing_referrers, take_preferred};
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{Configuration, Plan, PlanExtras};
@@ -67,13 +67,13 @@ impl Reason {
 struct Skipped {
     reason: Reason,
     record: Arc<Removal>,
-    lost: Lost,
+    lost: RemovedReferences,
     /// If not, it is reported only if the object with its name lacks one of its routes or status pages.
     is_always_reported: bool,
 }
 
 impl Skipped {
-    const fn new(reason: Reason, record: Arc<Removal>, lost: Lost) -> Self {
+    const fn new(reason: Reason, record: Arc<Removal>, lost: RemovedReferences) -> Self {
         Self {
             reason,
             record,
@@ -223,7 +223,11 @@ impl Converter<'_> {
         for record in records {
             // A record that another key has encrypted must not block the name for 30 days.
             let Ok(removed) = record.decode(&*self.ctx.encryption()) else {
-                others.push(Skipped::new(Reason::Unreadable, record, Lost::default()));
+                others.push(Skipped::new(
+                    Reason::Unreadable,
+                    record,
+                    RemovedReferences::default(),
+                ));
                 continue;
             };
             match defined.difference(&removed, &self.extras.removal_cause) {
@@ -335,7 +339,7 @@ pub(super) fn warn_about_tokens(steps: &mut [v1::ConfigStep], plan: &Plan, extra
         let old = extras
             .restored(ObjectKind::Heartbeat, &step.name)
             .map(|it| &it.version);
-        if matches!(old, Some(Version::Heartbeat(old)) if save.now.replaces_token_of(old)) {
+        if matches!(old, Some(Version::Heartbeat(old)) if save.after.replaces_token_of(old)) {
             let warning = "it has a new ping URL, because its previous token is replaced or in use";
             add_warning(&mut step.advice, warning);
         }

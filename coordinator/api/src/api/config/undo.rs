@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use prost::Message;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Name;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::name_list;
 use vigilmon_common::removal::Cause;
@@ -72,7 +72,7 @@ pub async fn undo(ctx: &Editor, request: v1::UndoRequest) -> Result<v1::ApplyRes
         let omitted = notes.len().saturating_sub(NOTES_MAX);
         response.notes.extend(notes.into_iter().take(NOTES_MAX));
         response.notes.extend(
-            (omitted > 0).then(|| format!("{} not shown", counted(omitted, "similar note"))),
+            (omitted > 0).then(|| format!("{} not shown", pluralize(omitted, "similar note"))),
         );
         Ok(response)
     })

@@ -23,12 +23,12 @@ use vigilmon_store::{
 };
 
 use super::{Admin, Operator};
-use crate::api::{ApiError, Result, ServerSettings, Surroundings};
+use crate::api::{ApiError, Result, ServerInfo, ServerSettings};
 use crate::web_sessions::Permissions;
 
 impl Admin {
-    pub(in crate::api) fn surroundings(&self) -> &Surroundings {
-        &self.api().surroundings
+    pub(in crate::api) fn server_info(&self) -> &ServerInfo {
+        &self.api().server_info
     }
 
     /// The tokens of `default`, whose admin tokens act in every project. Never return them to the caller.

@@ -19,7 +19,7 @@ impl Gateway {
         }
         let (engine, role, now) = (&self.api.engine, Role::Editor, self.now());
         let mut tokens = engine.directory().read().api_tokens().into_iter();
-        let token = match tokens.find(|it| it.label == LABEL && it.is_good(now)) {
+        let token = match tokens.find(|it| it.label == LABEL && it.is_valid(now)) {
             Some(token) => token,
             None => {
                 let new = NewApiToken {

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::watch;
-use vigilmon_common::cluster::Listed;
-use vigilmon_common::decide::{Remarks, View};
+use vigilmon_common::cluster::CoordinatorRecord;
+use vigilmon_common::decide::{StatusNotes, View};
 use vigilmon_common::heartbeat::{self, Heartbeat, Ping};
 use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId, StatusPageId};
 use vigilmon_common::incident::{Incident, IncidentFilter};
@@ -25,11 +25,12 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::Month;
 use vigilmon_common::uptime::{CountedOutages, Span, Uptime};
 use vigilmon_engine::engine::{
-    CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MailingStatus,
-    Measured, MonitorHistory, MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit,
-    StatusCache, StreamPermit, Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
+    CommandError, Configuration, Directory, HeartbeatStatuses, IncidentCursor, MailingStatus,
+    MonitorHistory, MonitorReadings, MonitorStatuses, ObjectiveResults, PendingNotification,
+    PublicPage, RecentUptimes, SimulationPermit, StatusCache, StreamPermit, Throttled, WatchError,
+    Watched, Watcher,
 };
-use vigilmon_store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
+use vigilmon_store::{DeliveryCursor, DeliveryRecord, PendingId, RegionResult, ResultQuery};
 
 use super::{Resources, Viewer};
 use crate::api::fleet::BUILT_IN_LABEL;
@@ -92,12 +93,12 @@ impl Viewer {
         pub fn effective_routing() -> Routing;
         pub fn effective_channel(channel: Channel) -> Channel;
         pub fn statuses() -> &MonitorStatuses;
-        pub fn remarks() -> &StatusCache<Remarks>;
+        pub fn remarks() -> &StatusCache<StatusNotes>;
         pub fn readings() -> &MonitorReadings;
         pub fn heartbeat_statuses() -> &HeartbeatStatuses;
         pub fn entry_statuses(of: &[MonitorId]) -> Vec<Option<EntryStatus>>;
         pub fn is_any_down(of: &[MonitorId]) -> bool;
-        pub fn uptime_lately(of: &[MonitorId]) -> HashMap<MonitorId, UptimeLately>;
+        pub fn recent_uptimes(of: &[MonitorId]) -> HashMap<MonitorId, RecentUptimes>;
         pub fn recent_uptime(of: &[(MonitorId, Time)], period: Duration) -> Vec<Uptime>;
         pub fn open_stream() -> Result<StreamPermit, Throttled>;
         pub fn usage() -> Usage;
@@ -114,7 +115,7 @@ impl Viewer {
     delegate! {
         pub async fn next_escalation(incident: &Incident) -> Option<(Time, Vec<ChannelId>)>;
         pub async fn retries() -> Retries;
-        pub async fn measure_objectives(month: Option<Month>) -> Result<Measured, CommandError>;
+        pub async fn measure_objectives(month: Option<Month>) -> Result<ObjectiveResults, CommandError>;
         pub async fn expiring(of: &[MonitorId]) -> Result<HashMap<MonitorId, bool>, CommandError>;
         pub async fn view(monitor: MonitorId) -> Result<View, CommandError>;
         pub async fn views(of: Option<&[MonitorId]>) -> Result<HashMap<MonitorId, View>, CommandError>;
@@ -124,10 +125,10 @@ impl Viewer {
         pub async fn pings(heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, CommandError>;
         pub async fn ping_body(heartbeat: MonitorId, number: u64) -> Result<Option<Bytes>, CommandError>;
         pub async fn incidents_behind(
-            monitor: Option<MonitorId>, place: Option<IncidentPlace>, only_open: bool, limit: usize
+            monitor: Option<MonitorId>, place: Option<IncidentCursor>, only_open: bool, limit: usize
         ) -> Result<Vec<Arc<Incident>>, CommandError>;
         pub async fn find_incidents(
-            filter: &IncidentFilter, place: Option<IncidentPlace>, limit: usize
+            filter: &IncidentFilter, place: Option<IncidentCursor>, limit: usize
         ) -> Result<Vec<Arc<Incident>>, CommandError>;
         pub(in crate::api) async fn incident_ever(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
         pub(in crate::api) async fn incidents_beginning(prefix: &str) -> Result<Vec<IncidentId>, CommandError>;
@@ -168,7 +169,7 @@ impl Viewer {
     pub(in crate::api) async fn pending_deliveries(
         &self,
         channel: &Channel,
-    ) -> Result<Vec<Waiting>> {
+    ) -> Result<Vec<PendingNotification>> {
         Ok(self.engine().waiting_for(channel.id).await?)
     }
 
@@ -176,7 +177,7 @@ impl Viewer {
     pub async fn deliveries(
         &self,
         channel: &Channel,
-        before: DeliveryPlace,
+        before: DeliveryCursor,
         limit: usize,
     ) -> Result<Vec<DeliveryRecord>> {
         let stores = self.engine().stores();
@@ -197,16 +198,16 @@ impl Viewer {
         let end = incident.resolved_at.map(|at| at + EXPIRY * 2);
         let mut found = Vec::new();
         for channel in channels {
-            let mut before = DeliveryPlace {
+            let mut before = DeliveryCursor {
                 at: end.unwrap_or(Time::FAR_FUTURE),
-                ..DeliveryPlace::END
+                ..DeliveryCursor::END
             };
             for _ in 0..PAGES_MAX {
                 let page = stores
                     .history
                     .deliveries(channel, before, PAGE_SIZE)
                     .await?;
-                let oldest = page.get(PAGE_SIZE - 1).map(DeliveryRecord::place);
+                let oldest = page.get(PAGE_SIZE - 1).map(DeliveryRecord::cursor);
                 found.extend(
                     page.into_iter()
                         .filter(|it| it.incident == Some(incident.id)),
@@ -227,7 +228,7 @@ impl Viewer {
         Ok(history.events_dropped(self.project_settings().id).await?)
     }
 
-    pub(in crate::api) async fn coordinators(&self) -> Result<Vec<Listed>> {
-        self.api().surroundings.coordinators().await
+    pub(in crate::api) async fn coordinators(&self) -> Result<Vec<CoordinatorRecord>> {
+        self.api().server_info.coordinators().await
     }
 }

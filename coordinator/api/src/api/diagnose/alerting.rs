@@ -8,12 +8,12 @@ use vigilmon_common::id::ChannelId;
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::gaps::{is_system_routed, shares_system_incidents};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntryState};
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::{OutboxEntry, RowState};
 use vigilmon_common::notify::service::jira::{JIRA, OPSGENIE_END, uses_opsgenie};
-use vigilmon_common::notify::unheard::{Unrouted, by_severity};
+use vigilmon_common::notify::unrouted::{Unrouted, by_severity};
 use vigilmon_common::notify::{rotation_gaps, shift_gaps};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::rotation::Overrides;
 use vigilmon_common::shell::shell_word;
 use vigilmon_common::silence;
@@ -77,9 +77,9 @@ pub(super) fn channels(
         let remedy = format!("fix the cause, then enable it with `vigilmon channel edit {name}`");
         Some(finding("channels", FindingLevel::Fail, text, &remedy))
     });
-    let failed = outbox
-        .iter()
-        .filter(|entry| entry.state == RowState::Pending && entry.first_failed_at.is_some());
+    let failed = outbox.iter().filter(|entry| {
+        entry.state == OutboxEntryState::Pending && entry.first_failed_at.is_some()
+    });
     let mut retries: BTreeMap<_, Vec<&OutboxEntry>> = BTreeMap::new();
     for entry in failed {
         dead.remove(&entry.channel);
@@ -87,7 +87,7 @@ pub(super) fn channels(
     }
     let failing = retries.iter().filter_map(|(id, entries)| {
         let name = &all.get(id)?.name;
-        let count = counted(entries.len(), "undelivered notification");
+        let count = pluralize(entries.len(), "undelivered notification");
         let text = format!("{name} has {count}: {}", entries.last()?.last_error);
         let name = shell_word(name.as_str());
         let remedy = format!("run `vigilmon channel deliveries {name}`");
@@ -102,7 +102,7 @@ pub(super) fn channels(
             .chain(dead.into_values())
             .chain(blocked)
             .collect(),
-        format!("{}, none disabled", counted(all.len(), "channel")),
+        format!("{}, none disabled", pluralize(all.len(), "channel")),
     )
 }
 
@@ -217,7 +217,7 @@ pub(super) fn status_pages(directory: &Directory) -> Vec<Finding> {
         );
         finding("pages", FindingLevel::Warn, text, &remedy)
     });
-    let ok_text = format!("{}, none empty", counted(all.len(), "status page"));
+    let ok_text = format!("{}, none empty", pluralize(all.len(), "status page"));
     or_ok("pages", empty.collect(), ok_text)
 }
 
@@ -263,8 +263,8 @@ pub(super) fn alarms(configuration: &Configuration, routing: &Routing, now: Time
     for (text, remedy) in later {
         found.push(finding("alarms", FindingLevel::Warn, text, &remedy));
     }
-    let monitors = counted(configuration.monitors.len(), "monitor");
-    let heartbeats = counted(configuration.heartbeats.len(), "heartbeat");
+    let monitors = pluralize(configuration.monitors.len(), "monitor");
+    let heartbeats = pluralize(configuration.heartbeats.len(), "heartbeat");
     let ok_text = format!("{monitors} and {heartbeats}, none unrouted");
     or_ok("alarms", found, ok_text)
 }

@@ -6,7 +6,7 @@ use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::shell::shell_word;
 use vigilmon_proto::v1::{Finding, FindingLevel};
-use vigilmon_store::{DeliveryPlace, DeliveryResult};
+use vigilmon_store::{DeliveryCursor, DeliveryResult};
 
 use super::{finding, watched};
 use crate::api::Viewer;
@@ -31,7 +31,7 @@ pub(super) async fn dead(
             continue;
         }
         // The caller reports a store failure.
-        let attempts = ctx.deliveries(channel, DeliveryPlace::END, ATTEMPTS_MAX);
+        let attempts = ctx.deliveries(channel, DeliveryCursor::END, ATTEMPTS_MAX);
         let mut attempts = attempts.await.unwrap_or_default().into_iter();
         let latest =
             attempts.find(|it| matches!(it.result, DeliveryResult::Sent | DeliveryResult::Dead));

@@ -9,9 +9,9 @@ use vigilmon_common::fleet::{outdated, overload};
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{Reason, ReasonCode};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::session::agent::MONITORS_MAX;
-use vigilmon_common::session::assignment::RejectWhy;
+use vigilmon_common::session::assignment::MonitorRejectionReason;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{AgentView, Directory, ProjectSummary};
 use vigilmon_proto::v1::{Finding, FindingLevel};
@@ -68,7 +68,7 @@ pub(super) fn regions(
                 ),
             ),
         };
-        let count = counted(*count, "monitor");
+        let count = pluralize(*count, "monitor");
         let text = format!("{text}; {count} assigned to it");
         finding("regions", FindingLevel::Fail, text, &remedy)
     });
@@ -76,7 +76,7 @@ pub(super) fn regions(
     let without = all
         .keys()
         .filter(|region| directory.connected_agent(region).is_none());
-    let count = counted(all.len(), "region");
+    let count = pluralize(all.len(), "region");
     let ok_text = match without.count() {
         0 => format!("{count}, no missing agents"),
         idle => format!("{count}, {idle} unused and without an agent"),
@@ -114,7 +114,7 @@ pub(super) fn agents(directory: &Directory, built_in: &[Region], now: Time) -> V
     or_ok(
         "agents",
         found,
-        format!("{}, none disconnected", counted(active.len(), "agent")),
+        format!("{}, none disconnected", pluralize(active.len(), "agent")),
     )
 }
 
@@ -155,7 +155,7 @@ pub(super) fn agent_tokens(directory: &Directory, now: Time) -> Vec<Finding> {
         let region = &token.region;
         let who = match agents.as_slice() {
             [agent] => agent.record.name.to_string(),
-            several => counted(several.len(), "agent"),
+            several => pluralize(several.len(), "agent"),
         };
         let expiry = if expires_at > now {
             format!("expires at {expires_at}; after that, it cannot be used to reconnect")
@@ -319,14 +319,14 @@ fn agent_findings(
     let mut rejected = directory.rejected_by(agent);
     // `capacity` reports these with the full count. Below the limit, only older agents still reject.
     if agent.monitors > MONITORS_MAX {
-        rejected.retain(|reject| reject.why != RejectWhy::Limit);
+        rejected.retain(|reject| reject.reason != MonitorRejectionReason::Limit);
     }
     let denied = rejected
         .iter()
-        .filter(|r| r.why == RejectWhy::AddressDenied);
+        .filter(|r| r.reason == MonitorRejectionReason::AddressDenied);
     let denied = denied.count();
     if denied > 0 {
-        let denied = counted(denied, "monitor");
+        let denied = pluralize(denied, "monitor");
         let text = format!("{name} cannot check {denied}: the address is not allowed");
         let allow = match !built_in.is_empty() && is_built_in(directory, agent) {
             true => format!(
@@ -346,7 +346,7 @@ fn agent_findings(
     }
     let others = rejected.len() - denied;
     if others > 0 {
-        let others = counted(others, "monitor");
+        let others = pluralize(others, "monitor");
         let text = format!("{name} cannot check {others}");
         let remedy = format!("run `vigilmon agent show {id}` for details");
         found.push(warn(text, &remedy));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use vigilmon_common::address::KEEP_LOCAL_ACCESS;
-use vigilmon_common::cluster::{Concern, Identity, Listed};
+use vigilmon_common::cluster::{ClusterWarning, CoordinatorRecord, Identity};
 use vigilmon_common::duration;
 use vigilmon_common::storage::disk::{Level, MinFree};
 use vigilmon_common::time::Time;
@@ -14,7 +14,7 @@ use vigilmon_store::backup::automatic;
 use vigilmon_store::disk_space::DiskSpace;
 
 use super::{finding, or_ok};
-use crate::api::{Result, Surroundings};
+use crate::api::{Result, ServerInfo};
 
 /// Low disk space is a failure and not a warning if less than this percentage is free.
 const CRITICAL_PERCENT: u64 = 2;
@@ -39,12 +39,12 @@ pub(super) fn alive_url(AlertingFault { reason, remedy }: AlertingFault) -> Find
     finding("alive-url", FindingLevel::Warn, text, remedy)
 }
 
-pub(super) async fn coordinators(surroundings: &Surroundings) -> Result<Vec<Finding>> {
-    let all = surroundings.coordinators().await?;
+pub(super) async fn coordinators(server_info: &ServerInfo) -> Result<Vec<Finding>> {
+    let all = server_info.coordinators().await?;
     let Some(leader) = all.iter().find(|one| one.leads) else {
         return Ok(Vec::new());
     };
-    let unreachable = join_all(all.iter().map(|one| unreachable(surroundings, one))).await;
+    let unreachable = join_all(all.iter().map(|one| unreachable(server_info, one))).await;
     let listen_remedy = format!(
         "if it is running, check its firewall, set --grpc to an address that the other coordinators \
          can reach, and set --advertise to that address; {KEEP_LOCAL_ACCESS}"
@@ -84,8 +84,8 @@ pub(super) async fn coordinators(surroundings: &Surroundings) -> Result<Vec<Find
     })
 }
 
-pub(super) async fn mail(surroundings: &Surroundings) -> Option<Finding> {
-    Some(match surroundings.smtp.as_ref()?.reach().await {
+pub(super) async fn mail(server_info: &ServerInfo) -> Option<Finding> {
+    Some(match server_info.smtp.as_ref()?.reach().await {
         Ok(()) => finding(
             "mail",
             FindingLevel::Ok,
@@ -158,25 +158,25 @@ pub(super) fn backups(status: Option<automatic::Status>, now: Time) -> Finding {
 }
 
 /// The text and remedy for a concern about a coordinator.
-fn concern(concern: Concern<'_>) -> (String, &'static str) {
+fn concern(concern: ClusterWarning<'_>) -> (String, &'static str) {
     let seconds = |span: Duration| duration::format(Duration::from_secs(span.as_secs()));
     match concern {
-        Concern::Gone(span) => (
+        ClusterWarning::Gone(span) => (
             format!("has been offline for {}", seconds(span)),
             "start it, or check its database connection; it is removed from the list after a day",
         ),
-        Concern::Clock(span) => (
+        ClusterWarning::Clock(span) => (
             format!(
                 "has a clock that differs from the database's by more than {}",
                 seconds(span)
             ),
             "synchronize both clocks with NTP",
         ),
-        Concern::TooOld => (
+        ClusterWarning::TooOld => (
             "does not support the data format and cannot become the leader".to_owned(),
             "upgrade it",
         ),
-        Concern::Differs {
+        ClusterWarning::Differs {
             setting,
             own,
             leader,
@@ -205,8 +205,8 @@ fn megabytes(bytes: u64) -> String {
 }
 
 /// Why a coordinator cannot be reached.
-async fn unreachable(surroundings: &Surroundings, one: &Listed) -> Option<anyhow::Error> {
-    let coordinators = surroundings
+async fn unreachable(server_info: &ServerInfo, one: &CoordinatorRecord) -> Option<anyhow::Error> {
+    let coordinators = server_info
         .coordinators
         .as_ref()
         .filter(|_| !one.is_gone())?;

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use vigilmon_common::decide::ALERTS_AGAIN;
-use vigilmon_common::fleet::unjudged::outages;
-use vigilmon_common::incident::{Incident, MonitorFacts, Scope, Subject};
+use vigilmon_common::fleet::unevaluated::outages;
+use vigilmon_common::incident::{Incident, MonitorDetails, Scope, Subject};
 use vigilmon_common::incoming::ListEntry;
-use vigilmon_common::notify::matching::{self, Case};
+use vigilmon_common::notify::matching::{self, MatchInput};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1::{Finding, FindingLevel};
@@ -73,7 +73,7 @@ pub(super) fn monitors(
         found.chain(result_issues).collect(),
         format!(
             "{}, no persistent evaluation problems",
-            counted(count, "monitor")
+            pluralize(count, "monitor")
         ),
     )
 }
@@ -131,10 +131,10 @@ pub(super) fn resolved_while_down(ctx: &Operator) -> Option<Finding> {
 /// Regional incidents that notify no channel. With two regions, these include an outage from outside.
 fn unrouted_regional(open: &[std::sync::Arc<Incident>], routing: &Routing) -> Option<Finding> {
     let is_unrouted = |incident: &Incident| {
-        let case = Case::of(incident);
+        let case = MatchInput::of(incident);
         incident.scope == Scope::Regional
-            && incident.told.is_empty()
-            && matching::picks(&case, &[], routing).is_empty()
+            && incident.notified.is_empty()
+            && matching::select_channels(&case, &[], routing).is_empty()
             && matching::steps(&case, routing).next().is_none()
     };
     let mut names: Vec<&str> = open
@@ -146,7 +146,7 @@ fn unrouted_regional(open: &[std::sync::Arc<Incident>], routing: &Routing) -> Op
         .collect();
     names.sort_unstable();
     (!names.is_empty()).then(|| {
-        let count = counted(names.len(), "open regional incident");
+        let count = pluralize(names.len(), "open regional incident");
         let text = format!("no channel is notified of {count}: {}", abbreviated(names));
         // A command would mislead, because the first route turns off default routing.
         let remedy = "run `vigilmon monitor show NAME` to see the failing regions; to be notified, see \
@@ -178,7 +178,11 @@ pub(super) fn incidents(
             }
             Subject::Monitor(facts) if facts.is_incoming() => None,
             Subject::Monitor(facts) => long_running_days(incident, now).map(|days| {
-                let text = format!("{} has been down for {}", facts.name, counted(days, "day"));
+                let text = format!(
+                    "{} has been down for {}",
+                    facts.name,
+                    pluralize(days, "day")
+                );
                 let remedy = "fix the target, or pause or remove the monitor";
                 finding("incidents", FindingLevel::Warn, text, remedy)
             }),
@@ -203,7 +207,7 @@ fn long_running_days(incident: &Incident, now: Time) -> Option<u64> {
 
 /// The oldest first. The alerts of one rule and age share a finding, so that a storm displaces no other.
 fn long_running_alerts(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Finding> {
-    let mut by_days: BTreeMap<u64, Vec<&MonitorFacts>> = BTreeMap::new();
+    let mut by_days: BTreeMap<u64, Vec<&MonitorDetails>> = BTreeMap::new();
     for incident in open {
         if let Some(facts) = incident.firing_critical_alert()
             && let Some(days) = long_running_days(incident, now)
@@ -218,7 +222,7 @@ fn long_running_alerts(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Find
             let text = format!(
                 "{} has been firing for {}",
                 entry.name,
-                counted(days, "day")
+                pluralize(days, "day")
             );
             found.push(finding("incidents", FindingLevel::Warn, text, remedy));
         }
@@ -257,7 +261,7 @@ mod tests {
                 IncidentId::from_bytes([1; 16]),
                 Scope::Global,
                 alert.severity,
-                Subject::Monitor(alert.facts),
+                Subject::Monitor(alert.details),
                 Reason::new(ReasonCode::AlertFiring, "firing"),
                 start,
                 start,

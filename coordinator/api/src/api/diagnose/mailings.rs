@@ -8,7 +8,7 @@ use crate::api::blocked_channels::SET_SMTP;
 
 /// The pages whose emails cannot be sent.
 pub(super) fn stalled(ctx: &Operator) -> Vec<Finding> {
-    let has_smtp = ctx.surroundings().smtp.is_some();
+    let has_smtp = ctx.server_info().smtp.is_some();
     let pages = ctx.stalled_pages(has_smtp).into_iter().take(FINDINGS_MAX);
     let found = pages.map(|page| {
         let slug = &page.slug;

@@ -1,6 +1,6 @@
 //! Findings about the projects other than `default`.
 
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_engine::engine::ProjectSummary;
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
@@ -14,12 +14,12 @@ pub(super) fn system_incidents(projects: &[ProjectSummary]) -> Vec<Finding> {
     let found = projects.iter().filter_map(|project| {
         let (name, open) = (&project.name, &project.open_system_incidents);
         let newest = open.first()?.reason.code;
-        let count = counted(open.len(), "open system incident");
+        let count = pluralize(open.len(), "open system incident");
         let text = format!("project {name} has {count}, most recently {newest}");
         let remedy = format!("run `vigilmon --project {name} incident list --open`");
         Some(finding("projects", FindingLevel::Warn, text, &remedy))
     });
-    let count = counted(projects.len(), "other project");
+    let count = pluralize(projects.len(), "other project");
     or_ok(
         "projects",
         found.collect(),

@@ -124,7 +124,7 @@ impl Join {
         request: &v1::CreateAgentTokenRequest,
         problems: &mut Problems,
     ) -> Result<Option<Self>> {
-        let enrollment = ctx.surroundings().enrollment.as_ref();
+        let enrollment = ctx.server_info().enrollment.as_ref();
         let Enrollment { listen, ca } = enrollment
             .ok_or_else(|| cannot_create("ca.pem does not contain the certificate for ca.key"))?;
         let default_port = if request.system_ca {

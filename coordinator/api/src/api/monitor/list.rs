@@ -62,7 +62,7 @@ async fn converted_page<M: Message>(
         false => HashMap::new(),
     };
     let uptimes = match fields.includes("uptime") {
-        true => ctx.uptime_lately(&ids),
+        true => ctx.recent_uptimes(&ids),
         false => HashMap::new(),
     };
     let is_summary = is_summary(fields);

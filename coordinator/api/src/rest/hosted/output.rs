@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use vigilmon_common::uptime::LATELY;
+use vigilmon_common::uptime::UPTIME_PERIODS;
 use vigilmon_proto::json::{Field, Hook, Members, Rpc, Selection, WireView};
 
 use super::message;
@@ -85,7 +85,7 @@ fn monitor(monitor: WireView<'_>, out: &mut Members<'_>) {
 fn uptime(resource: WireView<'_>, out: &mut Members<'_>) {
     out.object("uptime", |out| {
         let mut periods = resource.all(UPTIME);
-        for (span, _) in LATELY {
+        for (span, _) in UPTIME_PERIODS {
             let period = periods.find(|period| period.str(UPTIME_SPAN) == span);
             out.number(
                 span,

@@ -10,7 +10,7 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue};
 use prometheus_client::metrics::MetricType;
 use vigilmon_common::decide::Status;
 use vigilmon_common::heartbeat::HeartbeatStatus;
-use vigilmon_common::objective::{Figures, Objective};
+use vigilmon_common::objective::{Objective, ObjectiveStats};
 use vigilmon_proto::convert::objective::figures_to_wire;
 use vigilmon_proto::convert::span;
 use vigilmon_proto::v1;
@@ -27,7 +27,7 @@ pub(super) struct Series {
     pub(super) heartbeats: Vec<(String, v1::HeartbeatState)>,
     /// Of the monitors and heartbeats that are not paused.
     pub(super) uptimes: Vec<(String, Vec<v1::RecentUptime>)>,
-    pub(super) objectives: Vec<(Objective, Figures)>,
+    pub(super) objectives: Vec<(Objective, ObjectiveStats)>,
 }
 
 /// The monitor's name, an optional additional label, and the value.
@@ -127,7 +127,7 @@ impl Series {
     }
 
     fn encode_objectives(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        type Value = fn(&Objective, &Figures) -> Option<f64>;
+        type Value = fn(&Objective, &ObjectiveStats) -> Option<f64>;
         let gauges: [(&str, &str, Value); 4] = [
             (
                 "vigilmon_objective_target_ratio",
@@ -137,7 +137,7 @@ impl Series {
             (
                 "vigilmon_objective_uptime_ratio",
                 "Uptime of the objective in its window.",
-                |_, Figures { uptime, budget, .. }| {
+                |_, ObjectiveStats { uptime, budget, .. }| {
                     budget
                         .map(|_| (uptime.observed - uptime.down).div_duration_f64(uptime.observed))
                 },

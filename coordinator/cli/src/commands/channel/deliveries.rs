@@ -3,7 +3,7 @@
 
 use clap::Args;
 use serde_json::{Value, json};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_proto::v1;
 
 use crate::client::Client;
@@ -56,7 +56,7 @@ pub(crate) async fn run(
         ));
     }
     if is_truncated {
-        let attempts = counted(args.limit, "attempt");
+        let attempts = pluralize(args.limit, "attempt");
         let has_pending = all.iter().any(|one| one.next_attempt_time.is_some());
         let prefix = if has_pending {
             "pending notifications and "
@@ -191,7 +191,7 @@ fn row(delivery: &v1::Delivery) -> [String; 5] {
             (0, _) => delivery.detail.clone(),
             // The following rows list the recipients and reasons.
             (rejected, v1::DeliveryResult::Sent) => {
-                format!("accepted for all but {}", counted(rejected, "recipient"))
+                format!("accepted for all but {}", pluralize(rejected, "recipient"))
             }
             (_, _) => "not accepted for any recipient".to_owned(),
         },

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use vigilmon_common::duration;
 use vigilmon_common::heartbeat::{Cron, RUNS_MAX, slug_in_url};
 use vigilmon_common::matcher::label_texts;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::time::Time;
 use vigilmon_common::zones;
 use vigilmon_proto::v1;
@@ -403,10 +403,10 @@ fn activity_lines(state: &v1::HeartbeatState, message: Option<&str>, now: Time) 
         let text = format!("{}, {ago}", format::zoned_text(Some(success)));
         lines.push(field("Last success", &text));
     }
-    if let Some(took) = format::span(state.last_run.as_ref()) {
+    if let Some(duration) = format::span(state.last_run.as_ref()) {
         lines.push(field(
             "Last run",
-            &format!("took {}", format::elapsed_text(took)),
+            &format!("took {}", format::elapsed_text(duration)),
         ));
     }
     for run in state.runs.iter().take(RUNS_MAX) {
@@ -423,11 +423,11 @@ fn activity_lines(state: &v1::HeartbeatState, message: Option<&str>, now: Time) 
         lines.extend(words("Running", &text));
     }
     if state.runs.len() > RUNS_MAX {
-        let more = counted(state.runs.len() - RUNS_MAX, "more run");
+        let more = pluralize(state.runs.len() - RUNS_MAX, "more run");
         lines.push(field("", &format!("and {more}")));
     }
     if state.never_finished > 0 {
-        let runs = counted(state.never_finished, "run");
+        let runs = pluralize(state.never_finished, "run");
         let text = format!("{runs} started but never finished");
         lines.push(field("Unfinished", &text));
     }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use vigilmon_common::heartbeat::HeartbeatSpec;
 use vigilmon_common::heartbeat::snippets::{self, Snippet};
-use vigilmon_common::monitor::draft::Known;
+use vigilmon_common::monitor::draft::ValidationContext;
 use vigilmon_proto::convert::heartbeat::draft_from_wire;
 use vigilmon_proto::v1;
 
@@ -60,8 +60,8 @@ pub(super) async fn run(
 fn spec(heartbeat: &v1::Heartbeat) -> Result<HeartbeatSpec, Failure> {
     let mut spec = heartbeat.spec.clone().unwrap_or_default();
     spec.notify.clear();
-    let checked =
-        draft_from_wire(&heartbeat.name, &spec).and_then(|draft| draft.check(&Known::default()));
+    let checked = draft_from_wire(&heartbeat.name, &spec)
+        .and_then(|draft| draft.check(&ValidationContext::default()));
     checked.map_err(|problems| {
         let message = format!(
             "{} uses settings that this version does not support: {problems}",

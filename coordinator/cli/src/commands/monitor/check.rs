@@ -156,13 +156,15 @@ fn print(rows: &[v1::CheckRow]) {
         ]
     };
     let with_reason = |row: &v1::CheckRow| {
-        let [region, outcome, took, dns, connect, tls, first_byte] = phases(row);
+        let [region, outcome, duration, dns, connect, tls, first_byte] = phases(row);
         let reason = reason(row.reason.as_ref(), row.observation.as_ref());
-        [region, outcome, took, dns, connect, tls, first_byte, reason]
+        [
+            region, outcome, duration, dns, connect, tls, first_byte, reason,
+        ]
     };
-    let [region, outcome, took, dns, connect, tls, first_byte] = HEADERS;
+    let [region, outcome, duration, dns, connect, tls, first_byte] = HEADERS;
     let headers = [
-        region, outcome, took, dns, connect, tls, first_byte, "REASON",
+        region, outcome, duration, dns, connect, tls, first_byte, "REASON",
     ];
     let table: Vec<_> = rows.iter().map(with_reason).collect();
     if output::fits(&headers, &table) {
@@ -280,7 +282,7 @@ fn row_json(row: &v1::CheckRow) -> Value {
         "outcome": format::outcome(row.outcome),
         "reason": format::reason_json(row.reason.as_ref()),
         "started_at": format::time_json(row.start_time.as_ref()),
-        "latency_ms": format::span(row.took.as_ref()).map(|took| took.as_secs_f64() * 1000.0),
+        "latency_ms": format::span(row.took.as_ref()).map(|duration| duration.as_secs_f64() * 1000.0),
         "phases": format::phases_json(row.phases.as_ref()),
         "observation": format::observation_json(row.observation.as_ref()),
         "certificate": format::time(row.certificate_expire_time.as_ref()).map(|end| json!({
@@ -300,7 +302,7 @@ pub(super) fn result_json(result: &v1::CheckResult) -> Value {
         "started_at": format::time_json(result.start_time.as_ref()),
         "outcome": format::outcome(result.outcome),
         "reason": format::reason_json(result.reason.as_ref()),
-        "latency_ms": format::span(result.took.as_ref()).map(|took| took.as_secs_f64() * 1000.0),
+        "latency_ms": format::span(result.took.as_ref()).map(|duration| duration.as_secs_f64() * 1000.0),
         "lateness_ms":
             format::span(result.lateness.as_ref()).map(|late| late.as_secs_f64() * 1000.0),
         "phases": format::phases_json(result.phases.as_ref()),

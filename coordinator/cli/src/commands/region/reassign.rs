@@ -2,7 +2,7 @@
 
 use clap::Args;
 use tonic::Code;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_proto::v1;
 
 use crate::client::Client;
@@ -86,7 +86,7 @@ fn rejected(problems: &[v1::ConfigProblem]) -> Failure {
         remedies: problems.iter().map(|one| one.remedy.clone()).collect(),
         hint: format!(
             "{}; nothing was changed",
-            counted(problems.len(), "problem")
+            pluralize(problems.len(), "problem")
         ),
     }
 }

@@ -1,7 +1,7 @@
 //! The pending subscriber emails in `status-page show`.
 
 use serde_json::{Value, json};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_proto::v1;
 
 use crate::format;
@@ -12,15 +12,15 @@ const MAILINGS_SHOWN: usize = 5;
 pub(super) fn lines(queue: &v1::MailingQueue) -> Vec<String> {
     let mut pending = Vec::new();
     if queue.confirmations > 0 {
-        pending.push(counted(queue.confirmations, "confirmation"));
+        pending.push(pluralize(queue.confirmations, "confirmation"));
     }
     pending.extend(queue.pending.iter().take(MAILINGS_SHOWN).map(|it| {
-        let recipients = counted(it.recipients, "recipient");
+        let recipients = pluralize(it.recipients, "recipient");
         format!("{}: {} of {recipients} left", it.event, it.remaining)
     }));
     let more = queue.pending.len().saturating_sub(MAILINGS_SHOWN);
     if more > 0 {
-        pending.push(counted(more, "more mailing"));
+        pending.push(pluralize(more, "more mailing"));
     }
     if pending.is_empty() {
         pending.push("empty".to_owned());

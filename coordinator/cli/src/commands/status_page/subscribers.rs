@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde_json::{Value, json};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_proto::v1;
 
 use crate::client::Client;
@@ -68,7 +68,7 @@ async fn add(name: &str, argument: &str, client: &Client, format: Format) -> Res
         1 => "; 1 was already subscribed".to_owned(),
         _ => format!("; {existing} were already subscribed"),
     };
-    let text = format!("added {} to {name}{others}", counted(added, "subscriber"));
+    let text = format!("added {} to {name}{others}", pluralize(added, "subscriber"));
     Ok(done(
         format,
         &text,

@@ -105,7 +105,7 @@ async fn retire(engine: &Handle, region: &Region, token: &str) -> Result<bool, C
             "note: removed the unused region {region} and its agent token"
         )),
         Err(CommandError::NotFound { .. }) => {}
-        Err(CommandError::Refused { .. }) => return Ok(false),
+        Err(CommandError::Rejected { .. }) => return Ok(false),
         Err(error) => return Err(error),
     }
     Ok(true)

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs;
 use std::path::Path;
 
-use vigilmon_common::status_page::{ENTRIES_MAX, Known, LOGO_MAX, Logo, StatusPageDraft};
+use vigilmon_common::status_page::{
+    ENTRIES_MAX, LOGO_MAX, Logo, StatusPageDraft, ValidationContext,
+};
 
 use super::Monitors;
 use super::tables::{Row, Tables};
@@ -151,7 +153,7 @@ fn footer_problem(footer: &str) -> Option<String> {
         footer: Some(footer.to_owned()),
         ..StatusPageDraft::default()
     };
-    let known = Known {
+    let known = ValidationContext {
         watched: &|_| None,
         public_url: "",
     };

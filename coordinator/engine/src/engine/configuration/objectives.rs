@@ -32,7 +32,7 @@ impl PlanExtras {
                 match draft.check_over(former, ObjectiveId::new(at, random), project, now) {
                     Ok(objective) => objective,
                     Err(nested) => {
-                        problems.extend_below(&path, nested);
+                        problems.extend_with_prefix(&path, nested);
                         continue;
                     }
                 };
@@ -49,10 +49,13 @@ impl PlanExtras {
                 unchanged += 1;
             } else {
                 let former = former.cloned();
-                self.objectives.push(Save { former, now });
+                self.objectives.push(Save {
+                    before: former,
+                    after: now,
+                });
             }
         }
-        let added = self.objectives.iter().filter(|it| it.former.is_none());
+        let added = self.objectives.iter().filter(|it| it.before.is_none());
         problems.extend(check_count(stored.len() + added.count()));
         unchanged
     }

@@ -28,7 +28,7 @@ use vigilmon_store::undo::{ObjectKind, Version};
 
 use self::watched::Watched;
 use super::{
-    Configuration, DesiredConfiguration, DesiredMonitors, PlanExtras, WantedChannel, WantedRegion,
+    Configuration, DesiredChannel, DesiredConfiguration, DesiredMonitors, DesiredRegion, PlanExtras,
 };
 use crate::engine::trust::TargetPolicy;
 
@@ -47,9 +47,9 @@ const DISPLAY_NAME_MAX: usize = 100;
 #[derive(Clone, Debug)]
 pub struct Save<T> {
     /// The stored value, or `None` for a new object.
-    pub former: Option<T>,
+    pub before: Option<T>,
     /// The new value.
-    pub now: T,
+    pub after: T,
 }
 
 /// The changes to apply. Unchanged objects are only counted.
@@ -66,10 +66,10 @@ pub struct Plan {
     pub routes: Vec<Save<Route>>,
     pub monitors: Vec<Save<Arc<CompactMonitor>>>,
     /// Monitors to remove.
-    pub gone: Vec<Arc<CompactMonitor>>,
+    pub removed_monitors: Vec<Arc<CompactMonitor>>,
     pub heartbeats: Vec<Save<Arc<Heartbeat>>>,
     /// Heartbeats to remove.
-    pub gone_heartbeats: Vec<Arc<Heartbeat>>,
+    pub removed_heartbeats: Vec<Arc<Heartbeat>>,
     pub status_pages: Vec<Save<StatusPage>>,
     /// Those of `status_pages` whose details change. Applying the plan adds the posts.
     pub page_details: BTreeMap<StatusPageId, Save<PageDetails>>,
@@ -94,26 +94,29 @@ impl Plan {
             && self.channels.is_empty()
             && self.routes.is_empty()
             && self.monitors.is_empty()
-            && self.gone.is_empty()
+            && self.removed_monitors.is_empty()
             && self.heartbeats.is_empty()
-            && self.gone_heartbeats.is_empty()
+            && self.removed_heartbeats.is_empty()
             && self.status_pages.is_empty()
             && self.silences.is_empty()
     }
 
     /// The monitors and heartbeats that it saves, with their names.
     pub fn saved_names(&self) -> impl Iterator<Item = (MonitorId, Name)> {
-        let monitors = self.monitors.iter().map(|save| &save.now);
+        let monitors = self.monitors.iter().map(|save| &save.after);
         let monitors = monitors.map(|one| (one.id, one.spec.name.clone()));
-        let heartbeats = self.heartbeats.iter().map(|save| &save.now);
+        let heartbeats = self.heartbeats.iter().map(|save| &save.after);
         let heartbeats = heartbeats.map(|one| (one.id, one.spec.name.clone()));
         monitors.chain(heartbeats)
     }
 
     /// The monitors and heartbeats that it removes, with their names.
     pub(crate) fn removed_names(&self) -> BTreeMap<MonitorId, Name> {
-        let monitors = self.gone.iter().map(|one| (one.id, one.spec.name.clone()));
-        let heartbeats = self.gone_heartbeats.iter();
+        let monitors = self
+            .removed_monitors
+            .iter()
+            .map(|one| (one.id, one.spec.name.clone()));
+        let heartbeats = self.removed_heartbeats.iter();
         let heartbeats = heartbeats.map(|one| (one.id, one.spec.name.clone()));
         monitors.chain(heartbeats).collect()
     }
@@ -220,7 +223,7 @@ impl<'a> Planner<'a> {
         Some(&self.input.extras.restored(kind, name)?.version)
     }
 
-    fn regions(&mut self, desired: &[WantedRegion]) -> Vec<Region> {
+    fn regions(&mut self, desired: &[DesiredRegion]) -> Vec<Region> {
         let existing = &self.input.current.regions;
         let mut known: BTreeSet<Region> = existing.keys().cloned().collect();
         known.extend(self.input.current.shared_regions.iter().cloned());
@@ -267,8 +270,8 @@ impl<'a> Planner<'a> {
             } else {
                 record.private |= one.private;
                 self.out.regions.push(Save {
-                    former,
-                    now: record,
+                    before: former,
+                    after: record,
                 });
             }
         }
@@ -347,7 +350,7 @@ impl<'a> Planner<'a> {
         if report.is_some()
             && let Err(nested) = check_channel_type(&channel.kind)
         {
-            self.problems.extend_below(path, nested);
+            self.problems.extend_with_prefix(path, nested);
         }
         if report != former {
             self.out.reports.insert(channel.id, update);
@@ -357,7 +360,7 @@ impl<'a> Planner<'a> {
     /// Resolves fallbacks once all names are known, and validates the chains once all are set.
     fn fallbacks(
         &mut self,
-        desired: &[WantedChannel],
+        desired: &[DesiredChannel],
         drafts: &[(usize, ChannelId)],
         channels: &mut Channels,
     ) {
@@ -380,7 +383,7 @@ impl<'a> Planner<'a> {
             let invalid = fallback.and_then(|f| check_fallback(id, f, &channels.all).err());
             if let Some(nested) = invalid {
                 self.problems
-                    .extend_below(&format!("channels[{index}]"), nested);
+                    .extend_with_prefix(&format!("channels[{index}]"), nested);
             }
         }
     }
@@ -401,8 +404,8 @@ impl<'a> Planner<'a> {
             channel.disabled = None;
         }
         self.out.channels.push(Save {
-            former,
-            now: channel.clone(),
+            before: former,
+            after: channel.clone(),
         });
     }
 
@@ -460,7 +463,10 @@ impl<'a> Planner<'a> {
                 continue;
             }
             route.version += u64::from(former.is_some());
-            self.out.routes.push(Save { former, now: route });
+            self.out.routes.push(Save {
+                before: former,
+                after: route,
+            });
         }
     }
 
@@ -505,7 +511,7 @@ impl<'a> Planner<'a> {
 
     fn add_nested_problems(&mut self, path: &str, nested: Problems) {
         let mut all = Problems::none();
-        all.extend_below(path, nested);
+        all.extend_with_prefix(path, nested);
         for problem in all.as_slice() {
             if !self.invalid_fields.contains(&problem.field) {
                 self.problems.extend(problem.clone().into());

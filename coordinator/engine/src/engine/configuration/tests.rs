@@ -27,8 +27,8 @@ fn monitor(name: &str) -> MonitorDraft {
     }
 }
 
-fn mail(name: &str, fallback: &str) -> WantedChannel {
-    WantedChannel {
+fn mail(name: &str, fallback: &str) -> DesiredChannel {
+    DesiredChannel {
         name: name.to_owned(),
         kind: Some(ChannelKind::Email {
             to: vec!["ops@example.com".to_owned()],
@@ -46,10 +46,10 @@ fn route(name: &str, to: &str) -> RouteDraft {
     }
 }
 
-fn region(name: &str) -> WantedRegion {
-    WantedRegion {
+fn region(name: &str) -> DesiredRegion {
+    DesiredRegion {
         name: name.to_owned(),
-        ..WantedRegion::default()
+        ..DesiredRegion::default()
     }
 }
 
@@ -106,9 +106,12 @@ fn new_objects_can_refer_to_each_other_in_any_order() {
         ..Desired::default()
     };
     let plan = planned(&Configuration::default(), &desired).unwrap();
-    assert_eq!(plan.monitors[0].now.spec.regions.len(), 1);
-    assert_eq!(plan.channels[0].now.fallback, Some(plan.channels[1].now.id));
-    assert_eq!(plan.routes[0].now.to, [plan.channels[0].now.id]);
+    assert_eq!(plan.monitors[0].after.spec.regions.len(), 1);
+    assert_eq!(
+        plan.channels[0].after.fallback,
+        Some(plan.channels[1].after.id)
+    );
+    assert_eq!(plan.routes[0].after.to, [plan.channels[0].after.id]);
 }
 
 #[test]
@@ -140,10 +143,10 @@ fn an_omitted_field_is_reset_to_its_default() {
     let after = Configuration::default().with(&first);
     let second = planned(&after, &desired(monitor("api"))).unwrap();
     let save = &second.monitors[0];
-    assert_eq!(save.now.spec.interval, Duration::from_secs(30));
+    assert_eq!(save.after.spec.interval, Duration::from_secs(30));
     assert_eq!(
-        (save.now.id, save.now.version),
-        (first.monitors[0].now.id, 2)
+        (save.after.id, save.after.version),
+        (first.monitors[0].after.id, 2)
     );
 }
 
@@ -237,7 +240,7 @@ fn only_objects_with_matching_labels_are_pruned() {
         prune: Some(prune),
         ..Desired::default()
     };
-    let gone = planned(&after, &desired).unwrap().gone;
+    let gone = planned(&after, &desired).unwrap().removed_monitors;
     assert_eq!(gone.len(), 1);
     assert_eq!(gone[0].spec.name.as_str(), "a");
 

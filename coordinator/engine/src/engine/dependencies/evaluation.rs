@@ -73,7 +73,7 @@ impl Evaluation {
             .transitions
             .last()
             .is_some_and(Transition::is_relapse);
-        if is_relapse || dependencies::affects_held_rows(incident, &Dependencies::default()) {
+        if is_relapse || dependencies::affects_held_entries(incident, &Dependencies::default()) {
             self.changed.push(incident.id);
         }
     }
@@ -115,7 +115,7 @@ impl Evaluation {
         if update.recheck {
             self.rechecks.push(facts.id);
         }
-        if dependencies::affects_held_rows(incident, &update.dependencies) {
+        if dependencies::affects_held_entries(incident, &update.dependencies) {
             self.changed.push(incident.id);
         }
         (update.dependencies != *record).then_some(update.dependencies)

@@ -8,7 +8,7 @@ use vigilmon_common::heartbeat::{
     Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken, slug, slug_taken,
 };
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::draft::Known;
+use vigilmon_common::monitor::draft::ValidationContext;
 use vigilmon_common::name::{Name, composed};
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::time::Time;
@@ -29,7 +29,7 @@ pub struct PingTarget {
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum SlugRefusal {
+pub enum SlugRejection {
     /// The ping key is not the project's.
     #[error("not found")]
     UnknownKey,
@@ -172,7 +172,7 @@ impl Directory {
         let id = self.heartbeats.tokens.get(digest)?;
         let heartbeat = self.heartbeats.all.get(id)?;
         let mut tokens = heartbeat.tokens.iter();
-        let is_valid = tokens.any(|token| token.digest == *digest && token.is_good(now));
+        let is_valid = tokens.any(|token| token.digest == *digest && token.is_valid(now));
         is_valid.then(|| target(heartbeat))
     }
 
@@ -180,19 +180,19 @@ impl Directory {
     ///
     /// # Errors
     /// The key is wrong, or the slug does not match exactly one heartbeat.
-    pub fn slug_target(&self, digest: &[u8; 32], slug: &str) -> Result<PingTarget, SlugRefusal> {
+    pub fn slug_target(&self, digest: &[u8; 32], slug: &str) -> Result<PingTarget, SlugRejection> {
         let key = self.heartbeats.key.as_ref();
         if key.is_none_or(|key| key.digest != *digest) {
-            return Err(SlugRefusal::UnknownKey);
+            return Err(SlugRejection::UnknownKey);
         }
         let ids = self.heartbeats.slugs.get(&*composed(slug));
         match ids.map(Vec::as_slice) {
-            None | Some([]) => Err(SlugRefusal::Unknown),
+            None | Some([]) => Err(SlugRejection::Unknown),
             Some([id]) => {
                 let found = self.heartbeats.all.get(id);
-                found.map(|h| target(h)).ok_or(SlugRefusal::Unknown)
+                found.map(|h| target(h)).ok_or(SlugRejection::Unknown)
             }
-            Some(_) => Err(SlugRefusal::Ambiguous),
+            Some(_) => Err(SlugRejection::Ambiguous),
         }
     }
 
@@ -211,10 +211,10 @@ impl Directory {
         let channels = self.channel_names();
         let checked = draft.check_over(
             former.map(|it| &it.spec),
-            &Known {
+            &ValidationContext {
                 channels: Some(&channels),
                 dependencies: Some(self.dependency_scope(former.map(|former| former.id))),
-                ..Known::default()
+                ..ValidationContext::default()
             },
         );
         let Some(taken) = self.slug_problem(draft, former) else {

@@ -38,11 +38,11 @@ impl Directory {
             Resource::ApiTokens => self
                 .api_tokens
                 .values()
-                .filter(|it| it.is_good(now))
+                .filter(|it| it.is_valid(now))
                 .count(),
             Resource::AgentTokens => {
                 let tokens = self.agent_tokens.values();
-                tokens.filter(|it| it.is_good(now)).count()
+                tokens.filter(|it| it.is_valid(now)).count()
             }
             Resource::Regions => self.regions.len(),
             Resource::Agents => {
@@ -123,11 +123,11 @@ impl Directory {
             Change::RemoveRegion(id) => effect(Regions, id.as_str().as_bytes(), region(id), false),
             Change::PutApiToken(it) => {
                 let before = self.api_token(&it.digest, now).is_some();
-                effect(ApiTokens, it.id.as_bytes(), before, it.is_good(now))
+                effect(ApiTokens, it.id.as_bytes(), before, it.is_valid(now))
             }
             Change::PutAgentToken(it) => {
                 let before = self.agent_token(&it.digest, now).is_some();
-                effect(AgentTokens, it.id.as_bytes(), before, it.is_good(now))
+                effect(AgentTokens, it.id.as_bytes(), before, it.is_valid(now))
             }
             Change::PutAgent(it) => {
                 let stored = self.agents.get(&it.id);
@@ -154,11 +154,11 @@ impl Directory {
         // An agent can outlive its expired token, which must remain available to be revoked.
         let active = agents.clone().filter(|it| it.record.revoked_at.is_none());
         let in_use: HashSet<TokenId> = active.map(|it| it.record.token).collect();
-        let api_tokens = self.api_tokens.values().filter(|it| !it.is_good(now));
+        let api_tokens = self.api_tokens.values().filter(|it| !it.is_valid(now));
         let api_tokens = api_tokens.map(|it| (it.revoked_at.or(it.expires_at), it.id));
         let agent_tokens = self.agent_tokens.values();
         let agent_tokens = agent_tokens
-            .filter(|it| !it.is_good(now) && !in_use.contains(&it.id))
+            .filter(|it| !it.is_valid(now) && !in_use.contains(&it.id))
             .map(|it| (it.revoked_at.or(it.expires_at), it.id));
         let agents = agents
             .filter(|it| it.record.revoked_at.is_some() && !self.enforces_revocation(it))

@@ -7,7 +7,7 @@ use vigilmon_common::id::{ChannelId, MonitorId, ObjectiveId, RouteId, StatusPage
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::references::Updates;
-use vigilmon_common::references::restore::Lost;
+use vigilmon_common::references::restore::RemovedReferences;
 use vigilmon_common::time::Time;
 use vigilmon_store::undo::{ChangeId, ChannelVersion, ObjectId, ObjectKind, Removal, Version};
 
@@ -154,18 +154,18 @@ impl Directory {
         &self,
         removed: &BTreeMap<Name, MonitorId>,
         updates: &Updates,
-    ) -> HashMap<MonitorId, Lost> {
-        Lost::of_watched(
+    ) -> HashMap<MonitorId, RemovedReferences> {
+        RemovedReferences::of_watched(
             removed,
             self.routes.values(),
-            &self.before(updates),
+            &self.stored_versions(updates),
             updates,
         )
     }
 
     /// The stored version of each object in `updates` except the routes, in the same order. A new object
     /// stands for itself.
-    pub(crate) fn before(&self, updates: &Updates) -> Updates {
+    pub(crate) fn stored_versions(&self, updates: &Updates) -> Updates {
         fn stored<T: Clone>(updated: &[T], find: impl Fn(&T) -> Option<T>) -> Vec<T> {
             updated
                 .iter()

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use vigilmon_common::decide::AgentStatus;
-use vigilmon_common::fleet::assignment::KEEPS_SHARE;
+use vigilmon_common::fleet::assignment::REASSIGN_AFTER;
 use vigilmon_common::id::{AgentId, SessionId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
@@ -18,7 +18,7 @@ use vigilmon_store::{AgentRecord, Change};
 
 use super::assign::Reassigned;
 use super::{Failure, Fleet, ProjectFleet};
-use crate::engine::command::{Arrival, CommandError, owner_of};
+use crate::engine::command::{CommandError, ConnectingAgent, owner_of};
 use crate::engine::directory::{AgentView, Key};
 use crate::engine::dispatch::ToAgent;
 use crate::engine::owner::{AgentStatusChange, ShardMessage};
@@ -55,7 +55,7 @@ impl Fleet {
         log_rejection(self.review_withheld_failures().await)?;
         log_rejection(self.reroute_system(now).await)?;
         log_rejection(self.review_mailings(now).await)?;
-        log_rejection(self.review_all_unjudged(now).await)
+        log_rejection(self.review_all_unevaluated(now).await)
     }
 
     /// Stores the records of the agents that have connected or disconnected, in one commit.
@@ -85,7 +85,7 @@ impl ProjectFleet<'_> {
     /// agent abandoned while it was queued.
     pub(crate) async fn connect(
         &mut self,
-        arrival: Arrival,
+        arrival: ConnectingAgent,
         peer: Option<IpAddr>,
         sender: mpsc::Sender<ToAgent>,
     ) -> Result<Snapshot, Failure> {
@@ -101,7 +101,7 @@ impl ProjectFleet<'_> {
                 || !directory.regions().contains_key(&arrival.region)
         };
         if revoked {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: "the agent's token was revoked".to_owned(),
                 hint: "create a new token with `vigilmon agent token add --region R --join`"
                     .to_owned(),
@@ -113,7 +113,7 @@ impl ProjectFleet<'_> {
             .as_ref()
             .is_some_and(|f| f.record.revoked_at.is_some())
         {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: format!("agent {} was revoked", arrival.name),
                 hint: "start it with a different name or a new token".to_owned(),
             }
@@ -130,7 +130,7 @@ impl ProjectFleet<'_> {
         // Without its monitors in the first snapshot, an agent would stop checking them.
         let needs_share = former
             .as_ref()
-            .is_none_or(|it| it.session.is_none() && now.since(it.since) >= KEEPS_SHARE);
+            .is_none_or(|it| it.session.is_none() && now.since(it.since) >= REASSIGN_AFTER);
         let mut reassigned = Reassigned::default();
         if capabilities_changed
             || needs_share
@@ -162,7 +162,12 @@ impl ProjectFleet<'_> {
         Ok(self.assignments.snapshot(agent))
     }
 
-    fn record(&self, arrival: &Arrival, former: Option<&AgentView>, now: Time) -> AgentRecord {
+    fn record(
+        &self,
+        arrival: &ConnectingAgent,
+        former: Option<&AgentView>,
+        now: Time,
+    ) -> AgentRecord {
         AgentRecord {
             project: self.project.id,
             id: arrival.agent(),
@@ -181,7 +186,7 @@ impl ProjectFleet<'_> {
 
     fn register_session(
         &self,
-        arrival: &Arrival,
+        arrival: &ConnectingAgent,
         peer: Option<IpAddr>,
         record: AgentRecord,
         sender: mpsc::Sender<ToAgent>,

@@ -79,15 +79,15 @@ impl ProjectFleet<'_> {
         if record.revoked_at.is_some() {
             return Ok(record);
         }
-        let is_admin = |t: &&ApiTokenRecord| t.role == Role::Admin && t.is_good(now);
+        let is_admin = |t: &&ApiTokenRecord| t.role == Role::Admin && t.is_valid(now);
         let others = all.iter().filter(is_admin).filter(|t| t.id != record.id);
         // Operators can always administer the other projects.
         if self.project.id.is_default()
             && record.role == Role::Admin
-            && record.is_good(now)
+            && record.is_valid(now)
             && others.count() == 0
         {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: format!(
                     "token {} is the last valid admin token and is required to administer this \
                      coordinator",
@@ -122,7 +122,7 @@ impl ProjectFleet<'_> {
         let built_in = [Actor::coordinator(), Actor::slug_ping()];
         let is_reserved = built_in.iter().any(|actor| actor.name == label);
         let all = self.directory.read().api_tokens();
-        let mut valid = all.iter().filter(|t| t.is_good(now));
+        let mut valid = all.iter().filter(|t| t.is_valid(now));
         if is_reserved || (!label.is_empty() && valid.any(|t| is_same(&t.label, label))) {
             return Err(CommandError::Exists {
                 object: Object::Token,
@@ -163,12 +163,12 @@ fn find(
         .iter()
         .filter(|t| !t.label.is_empty() && is_same(&t.label, reference))
         .collect();
-    let valid: Vec<_> = named.iter().filter(|t| t.is_good(now)).collect();
+    let valid: Vec<_> = named.iter().filter(|t| t.is_valid(now)).collect();
     match (valid.as_slice(), named.as_slice()) {
         ([only], _) => Ok((**only).clone()),
         ([], [only]) => Ok((*only).clone()),
         ([], []) => Err(not_found(Object::Token, reference)),
-        _ => Err(CommandError::Refused {
+        _ => Err(CommandError::Rejected {
             message: format!("{} tokens are named `{reference}`", named.len()),
             hint: "specify the token by its ID (see `vigilmon token list`)".to_owned(),
         }),

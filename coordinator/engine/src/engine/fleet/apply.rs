@@ -51,13 +51,13 @@ impl ProjectFleet<'_> {
         for save in &plan.regions {
             self.context
                 .projects
-                .check_region_id(self.project.id, &save.now.region)?;
+                .check_region_id(self.project.id, &save.after.region)?;
         }
         for save in &plan.status_pages {
-            self.context.projects.check_unique(&save.now)?;
+            self.context.projects.check_unique(&save.after)?;
         }
         // The etag does not cover other projects, which may have taken a token since.
-        for token in plan.heartbeats.iter().flat_map(|save| &save.now.tokens) {
+        for token in plan.heartbeats.iter().flat_map(|save| &save.after.tokens) {
             let projects = &self.context.projects;
             projects
                 .check_ping_token(self.project.id, &token.digest)
@@ -67,9 +67,9 @@ impl ProjectFleet<'_> {
         for save in plan
             .silences
             .iter_mut()
-            .filter(|save| save.former.is_none())
+            .filter(|save| save.before.is_none())
         {
-            save.now.created_by.clone_from(&by.name);
+            save.after.created_by.clone_from(&by.name);
         }
         let restorations = Restorations {
             extras: &extras,
@@ -81,13 +81,13 @@ impl ProjectFleet<'_> {
         if self.project.settings().limits() != Limits::default() {
             self.check_quotas(&plan_changes(by, &plan, began).collect::<Vec<_>>())?;
         }
-        self.check_maintenance_limit(plan.silences.iter().map(|save| &save.now))?;
-        let mut states = self.close_monitors(&plan.gone).await?;
-        let closed = self.close_heartbeats(&plan.gone_heartbeats).await?;
+        self.check_maintenance_limit(plan.silences.iter().map(|save| &save.after))?;
+        let mut states = self.close_monitors(&plan.removed_monitors).await?;
+        let closed = self.close_heartbeats(&plan.removed_heartbeats).await?;
         states.extend(closed.iter().map(|it| it.state.clone()));
         let now = self.context.clock.now();
-        let to_remove: Vec<MonitorId> = plan.gone.iter().map(|m| m.id).collect();
-        let saved = plan.monitors.iter().map(|save| &save.now);
+        let to_remove: Vec<MonitorId> = plan.removed_monitors.iter().map(|m| m.id).collect();
+        let saved = plan.monitors.iter().map(|save| &save.after);
         let mut reassigned = self.assignments.reassign(saved, &to_remove, now);
         let spans = std::mem::take(&mut reassigned.changes);
         let reports = self.planned_reports(&plan, now);
@@ -111,7 +111,7 @@ impl ProjectFleet<'_> {
             .chain(record);
         self.commit_iter(Box::new(changes)).await?;
         self.log_maintenance(identities);
-        for Save { now: saved, .. } in &plan.heartbeats {
+        for Save { after: saved, .. } in &plan.heartbeats {
             let message = match restorations.heartbeat_state(saved) {
                 Some(state) => HeartbeatMessage::Restored(Arc::clone(saved), state),
                 None => HeartbeatMessage::Saved(Arc::clone(saved)),
@@ -119,15 +119,15 @@ impl ProjectFleet<'_> {
             self.send_to_heartbeat_owner(message).await;
         }
         self.apply_to_directory(&plan, reports, &restorations, removals);
-        if plan.silences.iter().any(|save| save.former.is_some()) {
+        if plan.silences.iter().any(|save| save.before.is_some()) {
             // An edit can release held notifications.
             self.context.notifier.silence_ended();
         }
         self.delete_pings(closed).await?;
         for save in &plan.channels {
-            self.context.notifier.channel_changed(&save.now);
+            self.context.notifier.channel_changed(&save.after);
         }
-        for Save { now: saved, .. } in &plan.monitors {
+        for Save { after: saved, .. } in &plan.monitors {
             let message = match restorations.monitor_state(saved) {
                 Some(state) => ShardMessage::Restored(Arc::clone(saved), state),
                 None => ShardMessage::Saved(Arc::clone(saved)),
@@ -138,8 +138,11 @@ impl ProjectFleet<'_> {
         let saved = plan
             .monitors
             .iter()
-            .map(|save| (Some(&*save.now), save.former.as_deref()));
-        let to_remove = plan.gone.iter().map(|to_remove| (None, Some(&**to_remove)));
+            .map(|save| (Some(&*save.after), save.before.as_deref()));
+        let to_remove = plan
+            .removed_monitors
+            .iter()
+            .map(|to_remove| (None, Some(&**to_remove)));
         self.count_monitors(saved.chain(to_remove), now).await?;
         self.announce(reassigned).await;
         Ok(())
@@ -202,7 +205,7 @@ impl ProjectFleet<'_> {
     }
 
     fn planned_reports(&self, plan: &Plan, now: Time) -> Reports {
-        let channels = plan.channels.iter().map(|save| &save.now);
+        let channels = plan.channels.iter().map(|save| &save.after);
         let reports = channels.filter_map(|channel| {
             let update = plan.reports.get(&channel.id)?;
             Some((channel.id, self.report_after(channel, update, now)))
@@ -221,10 +224,10 @@ impl ProjectFleet<'_> {
         removals.apply(&mut directory);
         restorations.apply(plan, &mut directory);
         for save in &plan.regions {
-            directory.put_region(save.now.clone());
+            directory.put_region(save.after.clone());
         }
         for save in &plan.channels {
-            directory.put_channel(save.now.clone());
+            directory.put_channel(save.after.clone());
         }
         for (channel, report) in reports {
             directory.set_report(channel, report);
@@ -233,34 +236,34 @@ impl ProjectFleet<'_> {
             directory.set_shift_notices(*rotation, is_enabled.then(ShiftNotices::default));
         }
         for save in &plan.routes {
-            directory.put_route(save.now.clone());
+            directory.put_route(save.after.clone());
         }
         for save in &restorations.extras.objectives {
-            directory.put_objective(save.now.clone());
+            directory.put_objective(save.after.clone());
         }
         for save in &plan.status_pages {
-            directory.put_status_page(save.now.clone());
+            directory.put_status_page(save.after.clone());
         }
         for (id, save) in &plan.page_details {
-            directory.put_page_details(*id, save.now.clone());
+            directory.put_page_details(*id, save.after.clone());
         }
-        for to_remove in &plan.gone {
+        for to_remove in &plan.removed_monitors {
             directory.remove_monitor(to_remove.id);
         }
         for save in &plan.monitors {
-            directory.put_monitor(Arc::clone(&save.now));
+            directory.put_monitor(Arc::clone(&save.after));
         }
-        for to_remove in &plan.gone_heartbeats {
+        for to_remove in &plan.removed_heartbeats {
             directory.remove_heartbeat(to_remove.id);
         }
         for save in &plan.heartbeats {
-            directory.put_heartbeat(Arc::clone(&save.now));
+            directory.put_heartbeat(Arc::clone(&save.after));
         }
         for id in &plan.evicted_silences {
             directory.remove_silence(*id);
         }
         for save in &plan.silences {
-            directory.put_silence(save.now.clone());
+            directory.put_silence(save.after.clone());
         }
         directory.put_references(&plan.references);
         drop(directory);
@@ -283,66 +286,68 @@ pub(crate) fn plan_changes<'a>(by: &'a Actor, plan: &'a Plan, now: Time) -> Chan
     };
     let lists: [Changes<'a>; 11] = [
         each(&plan.regions, move |save| {
-            let id = save.now.region.to_string();
-            let verb = if save.former.is_some() { "set" } else { "add" };
-            let change = Change::PutRegion(save.now.clone());
+            let id = save.after.region.to_string();
+            let verb = if save.before.is_some() { "set" } else { "add" };
+            let change = Change::PutRegion(save.after.clone());
             audited(change, "region", verb, id.clone(), &id)
         }),
         each(&plan.channels, move |save| {
-            let (id, name) = (save.now.id.to_string(), save.now.name.as_str());
-            let change = Change::PutChannel(Box::new(save.now.clone()));
+            let (id, name) = (save.after.id.to_string(), save.after.name.as_str());
+            let change = Change::PutChannel(Box::new(save.after.clone()));
             let mut changes = audited(change, "channel", action(save), id, name);
-            let notify_shifts = plan.notify_shifts.get(&save.now.id);
-            changes.extend(notify_shifts.map(|it| notify_shifts_change(save.now.id, *it)));
+            let notify_shifts = plan.notify_shifts.get(&save.after.id);
+            changes.extend(notify_shifts.map(|it| notify_shifts_change(save.after.id, *it)));
             changes
         }),
         each(&plan.routes, move |save| {
-            let (id, name) = (save.now.id.to_string(), save.now.name.as_str());
-            let change = Change::PutRoute(Box::new(save.now.clone()));
+            let (id, name) = (save.after.id.to_string(), save.after.name.as_str());
+            let change = Change::PutRoute(Box::new(save.after.clone()));
             audited(change, "route", action(save), id, name)
         }),
         each(&plan.monitors, move |save| {
-            let former = save.former.as_deref().map(CompactMonitor::expand);
-            let monitor = save.now.expand();
+            let former = save.before.as_deref().map(CompactMonitor::expand);
+            let monitor = save.after.expand();
             let mut changes = audit::of_monitor(by, former.as_ref(), &monitor, detail, now);
             changes.insert(0, Change::PutMonitor(Box::new(monitor)));
             changes
         }),
-        each(&plan.gone, move |to_remove| {
+        each(&plan.removed_monitors, move |to_remove| {
             let (id, name) = (to_remove.id.to_string(), to_remove.spec.name.as_str());
             let change = Change::RemoveMonitor(to_remove.id);
             audited(change, "monitor", "remove", id, name)
         }),
         each(&plan.heartbeats, move |save| {
-            let mut changes = vec![Change::PutHeartbeat(Box::new(Heartbeat::clone(&save.now)))];
+            let mut changes = vec![Change::PutHeartbeat(Box::new(Heartbeat::clone(
+                &save.after,
+            )))];
             changes.extend(audit::of_heartbeat(
                 by,
-                save.former.as_deref(),
-                &save.now,
+                save.before.as_deref(),
+                &save.after,
                 detail,
                 now,
             ));
             changes
         }),
-        each(&plan.gone_heartbeats, move |to_remove| {
+        each(&plan.removed_heartbeats, move |to_remove| {
             let (id, name) = (to_remove.id.to_string(), to_remove.spec.name.as_str());
             let change = Change::RemoveHeartbeat(to_remove.id);
             audited(change, "heartbeat", "remove", id, name)
         }),
         each(&plan.status_pages, move |save| {
-            let (id, name) = (save.now.id.to_string(), save.now.slug.as_str());
-            let change = Change::PutStatusPage(Box::new(save.now.clone()));
+            let (id, name) = (save.after.id.to_string(), save.after.slug.as_str());
+            let change = Change::PutStatusPage(Box::new(save.after.clone()));
             let mut changes = audited(change, "status_page", action(save), id, name);
-            if let Some(details) = plan.page_details.get(&save.now.id) {
-                let details = Box::new(details.now.clone());
-                changes.push(Change::PutPageDetails(save.now.id, details));
+            if let Some(details) = plan.page_details.get(&save.after.id) {
+                let details = Box::new(details.after.clone());
+                changes.push(Change::PutPageDetails(save.after.id, details));
             }
             changes
         }),
         each(&plan.silences, move |save| {
-            let (id, name) = (save.now.id.to_string(), save.now.name());
-            let change = Change::PutSilence(Box::new(save.now.clone()));
-            audited(change, save.now.kind(), action(save), id, &name)
+            let (id, name) = (save.after.id.to_string(), save.after.name());
+            let change = Change::PutSilence(Box::new(save.after.clone()));
+            audited(change, save.after.kind(), action(save), id, &name)
         }),
         each(&plan.evicted_silences, |id| {
             vec![Change::RemoveSilence(*id)]
@@ -364,7 +369,7 @@ fn each<'a, T: Sync>(
 }
 
 pub(super) fn action<T>(save: &Save<T>) -> &'static str {
-    if save.former.is_some() {
+    if save.before.is_some() {
         "update"
     } else {
         "create"

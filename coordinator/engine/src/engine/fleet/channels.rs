@@ -5,9 +5,9 @@ use vigilmon_common::identity::resent_warning_id;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::body::ShiftPart;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
-use vigilmon_common::notify::plan::test_row;
-use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowSubject};
-use vigilmon_common::references::restore::Lost;
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose, Recipients};
+use vigilmon_common::notify::plan::channel_test_entry;
+use vigilmon_common::references::restore::RemovedReferences;
 use vigilmon_common::references::{Edit, override_users};
 use vigilmon_common::report::{ChannelReport, ReportUpdate, check_channel_type};
 use vigilmon_common::rotation::ShiftNotices;
@@ -27,13 +27,13 @@ fn resend_entry(record: DeliveryRecord, id: u64, now: Time) -> Option<OutboxEntr
     let is_test = record.is_test();
     let message = record.message?;
     let subject = match record.incident {
-        Some(incident) => RowSubject::Incident(incident),
-        None if is_test => RowSubject::Test(record.key.clone()),
+        Some(incident) => OutboxEntrySubject::Incident(incident),
+        None if is_test => OutboxEntrySubject::Test(record.key.clone()),
         None if record.event == vigilmon_common::report::EVENT => {
-            RowSubject::Report(record.key.clone())
+            OutboxEntrySubject::Report(record.key.clone())
         }
-        None if record.event == ShiftPart::EVENT => RowSubject::Shift(record.key.clone()),
-        None => RowSubject::Warning(resent_warning_id(&record.key)),
+        None if record.event == ShiftPart::EVENT => OutboxEntrySubject::Shift(record.key.clone()),
+        None => OutboxEntrySubject::Warning(resent_warning_id(&record.key)),
     };
     Some(OutboxEntry {
         purpose: message.copy_of.map_or(Purpose::Notice, Purpose::Fallback),
@@ -146,7 +146,7 @@ impl ProjectFleet<'_> {
             users
         };
         if !users.is_empty() {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: format!("channel `{}` is used by {}", channel.name, users.join(", ")),
                 hint: "remove these references first".to_owned(),
             }
@@ -165,7 +165,10 @@ impl ProjectFleet<'_> {
             ),
         ];
         let updates = self.follow(by, &Edit::RemoveChannel(channel.id), &mut changes, now);
-        let lost = Lost::of_channel(&self.directory.read().before(&updates), &updates);
+        let lost = RemovedReferences::of_channel(
+            &self.directory.read().stored_versions(&updates),
+            &updates,
+        );
         let removed = Removed {
             lost,
             ..Removed::of(self.stored_version(ObjectKind::Channel, channel.id.as_bytes()))
@@ -188,13 +191,13 @@ impl ProjectFleet<'_> {
         let now = self.context.clock.now();
         let nonce = format!("{:016x}", random::number());
         let recipients = self.project.routing().expand(&[channel.id]);
-        let entry = |to| match test_row(to, &nonce, self.context.outbox_ids.next(), now) {
+        let entry = |to| match channel_test_entry(to, &nonce, self.context.outbox_ids.next(), now) {
             entry if is_critical => entry.into_critical_test(),
             entry => entry,
         };
         let entries: Vec<OutboxEntry> = recipients.into_iter().map(entry).collect();
         let Some(key) = entries.first().map(|it| it.key.clone()) else {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: format!("rotation `{}` has no channel on duty", channel.name),
                 hint: "set its members with `vigilmon channel edit`".to_owned(),
             }
@@ -205,7 +208,7 @@ impl ProjectFleet<'_> {
             .iter()
             .cloned()
             .map(Box::new)
-            .map(Change::PutRow)
+            .map(Change::PutOutboxEntry)
             .collect();
         changes.push(audit::entry(
             by,
@@ -231,7 +234,7 @@ impl ProjectFleet<'_> {
         let now = self.context.clock.now();
         let id = self.context.outbox_ids.next();
         let Some(entry) = resend_entry(record, id, now) else {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: "the content of this notification is not stored".to_owned(),
                 hint: "run `vigilmon incident show` to see what happened".to_owned(),
             }
@@ -240,7 +243,7 @@ impl ProjectFleet<'_> {
         let object = format!("channel {}", channel.id);
         let name = channel.name.as_str();
         let changes = vec![
-            Change::PutRow(Box::new(entry.clone())),
+            Change::PutOutboxEntry(Box::new(entry.clone())),
             audit::entry(by, "channel.resend", &object, name, &entry.key, now),
         ];
         self.commit(changes).await?;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use vigilmon_common::decide::Decline;
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::name::Region;
-use vigilmon_common::session::assignment::RejectWhy;
+use vigilmon_common::session::assignment::MonitorRejectionReason;
 
 use super::Fleet;
 use crate::engine::owner::ShardMessage;
@@ -36,13 +36,15 @@ impl Fleet {
                 .iter()
                 .filter(|(_, it)| it.session.is_some())
             {
-                let rejected = agent.rejected.iter().filter_map(|it| match it.why {
-                    RejectWhy::AddressDenied => Some((it.monitor, Decline::AddressDenied)),
-                    RejectWhy::Unsupported | RejectWhy::Invalid => {
+                let rejected = agent.rejected.iter().filter_map(|it| match it.reason {
+                    MonitorRejectionReason::AddressDenied => {
+                        Some((it.monitor, Decline::AddressDenied))
+                    }
+                    MonitorRejectionReason::Unsupported | MonitorRejectionReason::Invalid => {
                         Some((it.monitor, Decline::Unsupported))
                     }
                     // Too many monitors are an overload, which must not lower the quorum.
-                    RejectWhy::Limit => None,
+                    MonitorRejectionReason::Limit => None,
                 });
                 let unsupported = self.assignments.unsupported(id);
                 // One reason per monitor.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use vigilmon_common::fleet::assignment::KEEPS_SHARE;
+use vigilmon_common::fleet::assignment::REASSIGN_AFTER;
 use vigilmon_common::fleet::pool::REMOVE_AFTER;
 use vigilmon_common::id::AgentId;
 use vigilmon_common::name::Region;
@@ -21,7 +21,7 @@ impl ProjectFleet<'_> {
     pub(super) async fn record_departures(&self, now: Time) -> Result<(), Failure> {
         let mut changes = Vec::new();
         for view in self.directory.write().agents_mut().values_mut() {
-            let share_lost = view.session.is_none() && now.since(view.since) >= KEEPS_SHARE;
+            let share_lost = view.session.is_none() && now.since(view.since) >= REASSIGN_AFTER;
             if share_lost && view.record.lost_at.is_none() {
                 view.record.lost_at = Some(view.since);
                 changes.push(Change::PutAgent(view.record.clone()));

@@ -74,7 +74,7 @@ impl ProjectFleet<'_> {
         let cause = Cause {
             code: ReasonCode::ChannelFailing,
             summary: format!("channel {name} is failing: {error}"),
-            about: name.to_string(),
+            resource: name.to_string(),
             affected: silenced.iter().map(ToString::to_string).collect(),
             since: now,
             project: self.project.id,

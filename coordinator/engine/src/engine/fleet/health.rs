@@ -9,7 +9,7 @@ use std::time::Duration;
 use vigilmon_common::fleet::capacity::LogLimiter;
 use vigilmon_common::fleet::presence::{self, Presence, WARM_UP};
 use vigilmon_common::fleet::quarantine::{Quarantine, Thresholds};
-use vigilmon_common::fleet::unjudged::Watch;
+use vigilmon_common::fleet::unevaluated::Watch;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
@@ -51,7 +51,7 @@ pub(super) struct ProjectHealth {
     pub(super) quarantine: Quarantine,
     /// The blind or quarantined shared regions that were reported to it.
     pub(super) reported: BTreeMap<Region, Reported>,
-    pub(super) unjudged: Watch,
+    pub(super) unevaluated: Watch,
     pub(super) backoffs: Backoffs,
     /// The monotonic time until which a `clock_off` incident from before the start stays open.
     pub(super) skew_unknown_until: Duration,
@@ -118,14 +118,14 @@ impl Health {
                 quarantine: _,
                 // These times are those of published incidents.
                 reported: _,
-                unjudged,
+                unevaluated,
                 backoffs,
                 skew_unknown_until: _,
                 // This is compared with the published times of incidents.
                 overloaded_since: _,
             } = health;
             presence.clock_set(by_millis);
-            unjudged.clock_set(by_millis);
+            unevaluated.clock_set(by_millis);
             backoffs.clock_set(by_millis);
         }
     }
@@ -145,7 +145,7 @@ impl ProjectHealth {
             presence: Presence::new(started, lost.into_keys()),
             quarantine: Quarantine::new(thresholds, own.values().map(Arc::as_ref)),
             reported: shared.into_iter().map(reported).collect(),
-            unjudged: Watch::new(started),
+            unevaluated: Watch::new(started),
             backoffs: Backoffs::default(),
             skew_unknown_until: Duration::ZERO,
             overloaded_since: None,
@@ -234,7 +234,7 @@ fn open_region_incidents(project: &ProjectState, code: ReasonCode) -> ByRegion {
             let Subject::System(facts) = &incident.subject else {
                 return None;
             };
-            Some((Region::parse(&facts.about).ok()?, incident))
+            Some((Region::parse(&facts.resource).ok()?, incident))
         })
         .collect()
 }

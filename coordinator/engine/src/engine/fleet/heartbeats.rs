@@ -37,7 +37,7 @@ impl ProjectFleet<'_> {
         self.check_ping_token(&token, None)?;
         let by_slug = self.directory.read().created_by_slug();
         if *by == Actor::slug_ping() && by_slug >= CREATED_BY_SLUG_MAX {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: format!(
                     "the limit of {CREATED_BY_SLUG_MAX} heartbeats created by slug pings has \
                      been reached"

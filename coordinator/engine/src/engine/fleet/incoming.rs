@@ -23,7 +23,7 @@ impl Fleet {
                     }
                     None => {
                         fleet
-                            .resolve_cause(ReasonCode::AlertsUnreported, loss.about(), now)
+                            .resolve_cause(ReasonCode::AlertsUnreported, loss.resource(), now)
                             .await?
                     }
                 }

@@ -65,7 +65,8 @@ impl ProjectFleet<'_> {
         let has_subscribers = self.directory.read().subscribers(id).confirmed_count() > 0;
         let mut mailings = Mailings::clone(&former);
         let details = self.directory.read().page_details(id);
-        let is_new = |number| number > former.tracker.posted && !details.is_backdated(number);
+        let is_new =
+            |number| number > former.tracker.last_post_number && !details.is_backdated(number);
         let posts = Vec::from_iter(public.posts.iter().filter(|it| is_new(it.number)).cloned());
         let observation = Observation {
             has_subscribers,
@@ -82,7 +83,7 @@ impl ProjectFleet<'_> {
         }
         let is_failing = |it: &status_page::EntryStatus| {
             matches!(
-                it.standing.status,
+                it.status.status,
                 PublicStatus::Down | PublicStatus::Maintenance
             )
         };
@@ -163,9 +164,9 @@ impl ProjectFleet<'_> {
         email: SubscriberEmail,
         result: EmailResult,
     ) -> Result<(), Failure> {
-        let is_sent = matches!(result, EmailResult::Answered(Outcome::Sent, _));
+        let is_sent = matches!(result, EmailResult::Responded(Outcome::Sent, _));
         match result {
-            EmailResult::Answered(outcome, error) => {
+            EmailResult::Responded(outcome, error) => {
                 self.record_outcome(&email, outcome, error).await?;
             }
             EmailResult::Unavailable(error) => {
@@ -300,17 +301,17 @@ impl ProjectFleet<'_> {
     }
 
     fn entry_statuses(&self, watched: &[MonitorId], now: Time) -> Vec<status_page::EntryStatus> {
-        let standing = PageEntryStatus {
+        let entry_status = PageEntryStatus {
             status: PublicStatus::Unknown,
             since: now,
         };
         let deleted = status_page::EntryStatus {
-            standing,
+            status: entry_status,
             inactivity: None,
         };
         let statuses = self
             .project
-            .with_inactivity(watched, self.project.standing(watched, now));
+            .with_inactivity(watched, self.project.public_statuses(watched, now));
         statuses
             .into_iter()
             .map(|it| it.unwrap_or(deleted))

@@ -73,7 +73,7 @@ impl ProjectFleet<'_> {
             return Ok(());
         }
         let days = RETENTION.as_secs() / DAY.as_secs();
-        Err(CommandError::Refused {
+        Err(CommandError::Rejected {
             message: format!(
                 "the limit of {RECORDS_MAX} changes to maintenance windows in {days} days has been \
                  reached"

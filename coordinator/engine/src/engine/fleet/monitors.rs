@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::draft::{Known, MonitorDraft};
+use vigilmon_common::monitor::draft::{MonitorDraft, ValidationContext};
 use vigilmon_common::monitor::{CompactMonitor, Monitor, MonitorSpec};
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
@@ -148,7 +148,7 @@ impl ProjectFleet<'_> {
         let stored = stored.map_or(&[][..], |it| &it.spec.regions);
         let draft = &*directory.default_regions().apply(draft, stored);
         let targets = TargetPolicy::new(&self.project, &directory, local, &self.context.built_in);
-        let spec = draft.check_to_save(&Known {
+        let spec = draft.check_to_save(&ValidationContext {
             regions: Some(&regions),
             channels: Some(&channels),
             addresses: targets.of(draft),

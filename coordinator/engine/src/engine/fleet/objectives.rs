@@ -37,14 +37,14 @@ impl ProjectFleet<'_> {
         }
         let record = self.record_save(by, &Version::Objective(Box::new(objective.clone())));
         let save = Save {
-            former,
-            now: objective,
+            before: former,
+            after: objective,
         };
         let changes = save_changes(by, &save, "", now).into_iter().chain(record);
         self.commit(changes.collect()).await?;
-        self.directory.write().put_objective(save.now.clone());
+        self.directory.write().put_objective(save.after.clone());
         self.project.notify_pages();
-        Ok(save.now)
+        Ok(save.after)
     }
 
     pub(crate) async fn remove_objective(
@@ -84,8 +84,8 @@ pub(super) fn save_changes(
     now: Time,
 ) -> [Change; 2] {
     [
-        Change::PutObjective(Box::new(save.now.clone())),
-        audit_entry(by, action(save), &save.now, detail, now),
+        Change::PutObjective(Box::new(save.after.clone())),
+        audit_entry(by, action(save), &save.after, detail, now),
     ]
 }
 

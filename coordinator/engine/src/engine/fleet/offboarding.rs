@@ -87,7 +87,7 @@ impl ProjectFleet<'_> {
         let tokens = self.directory.read().api_tokens();
         let mut admins = tokens
             .iter()
-            .filter(|it| it.role == Role::Admin && it.is_good(now));
+            .filter(|it| it.role == Role::Admin && it.is_valid(now));
         admins.any(|token| revoked.iter().all(|(_, it)| it.id != token.id))
     }
 }
@@ -106,7 +106,7 @@ impl Projects {
         let affected = self.all().into_iter();
         for project in affected.filter(|it| is_lost(it.id, MemberRole::Admin)) {
             let mut valid = project.directory.read().api_tokens();
-            valid.retain(|it| it.is_good(now));
+            valid.retain(|it| it.is_valid(now));
             let (mut lost, kept): (Vec<_>, Vec<_>) = valid.into_iter().partition(|it| {
                 candidates.contains(&it.id) && is_lost(project.id, member_role(it.role))
             });

@@ -101,10 +101,10 @@ impl ProjectFleet<'_> {
 /// At most two ping URLs are valid. Rejects a rotation that would implicitly cut an earlier overlap
 /// short.
 fn check_no_active_overlap(former: &Heartbeat, now: Time) -> Result<(), CommandError> {
-    let valid = former.tokens.iter().filter(|token| token.is_good(now));
+    let valid = former.tokens.iter().filter(|token| token.is_valid(now));
     match valid.filter_map(|token| token.until).max() {
         None => Ok(()),
-        Some(until) => Err(CommandError::Refused {
+        Some(until) => Err(CommandError::Rejected {
             message: format!(
                 "the previous ping URL is still valid until {}",
                 until.to_rfc3339()

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use vigilmon_common::fleet::presence::{Effect, Input};
 use vigilmon_common::fleet::system::Cause;
-use vigilmon_common::fleet::unjudged::lacks_agents;
+use vigilmon_common::fleet::unevaluated::lacks_agents;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::VoteState;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::time::Time;
 
 use super::health::{ProjectHealth, REPORTS_PER_TICK};
@@ -131,7 +131,7 @@ impl ProjectFleet<'_> {
         let (down, unknown) = self.affected(region, since, now).await;
         let display_name = self.directory.read().display_name(region);
         let count = self.health().monitored.get(region).copied();
-        let count = counted(count.unwrap_or_default(), "monitor");
+        let count = pluralize(count.unwrap_or_default(), "monitor");
         let mut summary = format!("{display_name} has no agent; {count} assigned to it");
         if !down.is_empty() {
             summary.push_str(&format!(", {} down in other regions", down.len()));
@@ -141,7 +141,7 @@ impl ProjectFleet<'_> {
         }
         let cause = Cause {
             code: ReasonCode::RegionLost,
-            about: region.as_str().to_owned(),
+            resource: region.as_str().to_owned(),
             summary,
             affected: [down, unknown].concat(),
             since,
@@ -179,7 +179,7 @@ impl ProjectFleet<'_> {
             if view
                 .regions
                 .iter()
-                .any(|r| r.standing == VoteState::Failing)
+                .any(|r| r.vote_state == VoteState::Failing)
             {
                 down.push(name);
             } else if view.since >= since && lacks_agents(view, has_agent) {

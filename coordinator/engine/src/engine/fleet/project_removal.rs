@@ -10,7 +10,7 @@ use vigilmon_common::id::AgentId;
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::session::messages::CloseReason;
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
@@ -100,7 +100,7 @@ impl ProjectFleet<'_> {
     /// Describes what the project contains, or fails if that prevents its removal.
     fn removable_contents(&self, force: bool, now: Time) -> Result<String, CommandError> {
         if self.project.id.is_default() {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: "the `default` project cannot be removed".to_owned(),
                 hint: String::new(),
             });
@@ -123,17 +123,19 @@ impl ProjectFleet<'_> {
             (directory.regions().len(), "region"),
             (members, "member"),
             (
-                tokens.iter().filter(|it| it.is_good(now)).count(),
+                tokens.iter().filter(|it| it.is_valid(now)).count(),
                 "API token",
             ),
         ];
         let present = counts.into_iter().filter(|(count, _)| *count > 0);
-        let contents: Vec<String> = present.map(|(count, noun)| counted(count, noun)).collect();
+        let contents: Vec<String> = present
+            .map(|(count, noun)| pluralize(count, noun))
+            .collect();
         let contents = contents.join(", ");
         if force || contents.is_empty() {
             return Ok(contents);
         }
-        Err(CommandError::Refused {
+        Err(CommandError::Rejected {
             message: format!(
                 "project `{}` is not empty: it has {contents}",
                 self.project_name()

@@ -58,7 +58,7 @@ impl ProjectFleet<'_> {
         let mut allowed = Project::default_project();
         allowed.overrides.mails = project.overrides.mails;
         if former.id.is_default() && project != allowed {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: "the `default` project cannot be changed, except for its email limit"
                     .to_owned(),
                 hint: "create another project instead".to_owned(),

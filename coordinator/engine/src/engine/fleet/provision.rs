@@ -27,7 +27,7 @@ impl ProjectFleet<'_> {
         let now = self.context.clock.now();
         let all = self.directory.read().api_tokens();
         if let Some(known) = all.iter().find(|token| token.digest == file.digest) {
-            return Ok(existing(known.is_good(now), known.role == Role::Admin));
+            return Ok(existing(known.is_valid(now), known.role == Role::Admin));
         }
         // The token that a replaced file contained stays valid and keeps its name.
         let (mut label, mut number) = (file.name.clone(), 1);
@@ -61,7 +61,7 @@ impl ProjectFleet<'_> {
         let now = self.context.clock.now();
         let all = self.directory.read().agent_tokens();
         if let Some(known) = all.iter().find(|token| token.digest == file.digest) {
-            return Ok(existing(known.is_good(now), known.region == *region));
+            return Ok(existing(known.is_valid(now), known.region == *region));
         }
         let (at, bytes) = random::for_id(now);
         let mut record = AgentTokenRecord {

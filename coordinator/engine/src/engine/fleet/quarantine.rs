@@ -9,14 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use vigilmon_common::decide::Status;
-use vigilmon_common::fleet::quarantine::{Effect, Failing, Seen, Sight};
+use vigilmon_common::fleet::quarantine::{Connectivity, Effect, Failing, RegionObservations};
 use vigilmon_common::fleet::system::{self, Cause};
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::time::Time;
 
 use super::health::{ProjectHealth, REPORTS_PER_TICK};
@@ -49,7 +49,7 @@ pub(super) enum Reported {
 impl Reported {
     pub(super) fn of(incident: &Incident) -> Self {
         match &incident.subject {
-            Subject::System(facts) if !incident.named.is_empty() => {
+            Subject::System(facts) if !incident.affected_regions.is_empty() => {
                 Self::Quarantined(facts.affected.iter().cloned().collect())
             }
             Subject::System(_) | Subject::Monitor(_) => Self::Blind,
@@ -109,7 +109,7 @@ impl Fleet {
         now: Time,
     ) -> Vec<(Region, Effect)> {
         let monitors = self.counted_monitors(owner);
-        let mut regions: BTreeMap<&Region, Seen<'_>> = BTreeMap::new();
+        let mut regions: BTreeMap<&Region, RegionObservations<'_>> = BTreeMap::new();
         for (region, &count) in &monitors {
             // A region with no monitors that count must still be able to recover.
             regions.entry(region).or_default().monitors = count.max(1);
@@ -126,8 +126,8 @@ impl Fleet {
         for (_, agent) in checking {
             if let Some(seen) = regions.get_mut(&agent.record.region) {
                 let faults = agent.health.as_ref().map_or(&[][..], |it| &it.faults);
-                let sight = Sight::of(faults, now.since(agent.since));
-                seen.sight = seen.sight.max(Some(sight));
+                let connectivity = Connectivity::of(faults, now.since(agent.since));
+                seen.connectivity = seen.connectivity.max(Some(connectivity));
             }
         }
         let counts = |project: ProjectId| {
@@ -210,7 +210,10 @@ impl Fleet {
         let quarantine = &self.health.of(default).quarantine;
         let quarantined = quarantine.regions();
         let directory = default.directory.read();
-        let impaired = directory.regions().keys().filter(|r| quarantine.is_told(r));
+        let impaired = directory
+            .regions()
+            .keys()
+            .filter(|r| quarantine.has_reported(r));
         impaired
             .map(|region| (region.clone(), quarantined.contains(region)))
             .collect()
@@ -291,7 +294,7 @@ impl ProjectFleet<'_> {
         let display_name = self.directory.read().display_name(region);
         let failed = match names.len() {
             0 => "monitors of other projects".to_owned(),
-            count => counted(count, "monitor"),
+            count => pluralize(count, "monitor"),
         };
         let summary = format!(
             "{display_name} is quarantined: {failed} failed there while up in the other regions"
@@ -328,7 +331,7 @@ impl ProjectFleet<'_> {
     ) -> Cause {
         Cause {
             code: CODE,
-            about: region.to_string(),
+            resource: region.to_string(),
             summary,
             affected,
             since,
@@ -347,17 +350,17 @@ impl ProjectFleet<'_> {
             .collect()
     }
 
-    /// Opens or revises a region's incident. `named` records whether the region abstains.
+    /// Opens or revises a region's incident. `affected_regions` records whether the region abstains.
     async fn save_quarantine(
         &mut self,
         cause: Cause,
-        named: Vec<Region>,
+        affected_regions: Vec<Region>,
         now: Time,
     ) -> Result<(), Failure> {
         let key = cause.key();
         let open = self.system.get(&key).and_then(|log| log.open.as_ref());
         // A change between blind and quarantined needs a new notification.
-        if open.is_some_and(|open| open.named != named) {
+        if open.is_some_and(|open| open.affected_regions != affected_regions) {
             self.close_system(&key, now).await?;
         }
         if let Some(open) = self.system.get_mut(&key).and_then(|log| log.open.as_mut()) {
@@ -367,7 +370,9 @@ impl ProjectFleet<'_> {
             let revised = open.clone();
             return self.save_revised(revised).await;
         }
-        let (opened, first) = self.begin_system(cause, now, |opened| opened.named = named);
+        let (opened, first) = self.begin_system(cause, now, |opened| {
+            opened.affected_regions = affected_regions
+        });
         self.system_changed(opened, first, now).await
     }
 }

@@ -77,6 +77,6 @@ impl ProjectFleet<'_> {
 
 impl From<QuotaExceeded> for CommandError {
     fn from(QuotaExceeded { message, hint }: QuotaExceeded) -> Self {
-        Self::Refused { message, hint }
+        Self::Rejected { message, hint }
     }
 }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use vigilmon_common::fleet::system::key_of;
-use vigilmon_common::fleet::unjudged::outages;
+use vigilmon_common::fleet::unevaluated::outages;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::incident::{AFFECTED_MAX, Incident};
 use vigilmon_common::monitor::{CompactMonitor, CompactSpec};
 use vigilmon_common::name::Name;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::notify::{audience, handoff, system};
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
@@ -48,10 +48,16 @@ impl ProjectFleet<'_> {
             return Ok(());
         }
         let mut changes = vec![Change::PutIncident(Box::new(incident.clone()))];
-        changes.extend(entries.iter().cloned().map(Box::new).map(Change::PutRow));
+        changes.extend(
+            entries
+                .iter()
+                .cloned()
+                .map(Box::new)
+                .map(Change::PutOutboxEntry),
+        );
         self.commit(changes).await?;
         if let Some(log) = key_of(&incident).and_then(|key| self.system.get_mut(&key)) {
-            log.complete(&incident);
+            log.merge_committed(&incident);
         }
         self.project.incidents.put(incident);
         if !entries.is_empty() {
@@ -104,7 +110,7 @@ impl ProjectFleet<'_> {
     ) -> Option<OutboxEntry> {
         let mut failing = self.members(incident, usize::MAX)?;
         if outages::monitors_of(incident).is_some() {
-            let outages = &self.health().unjudged.outages;
+            let outages = &self.health().unevaluated.outages;
             failing.retain(|it| !outages.is_ending(it.spec.name.as_str()));
         }
         audience::postponed(entry, &specs(&failing), &self.project.routing(), now)
@@ -130,7 +136,7 @@ impl ProjectFleet<'_> {
         let health = self.fleet.health.projects.get(&self.project.id);
         let members = health
             .iter()
-            .flat_map(|it| it.unjudged.groups.members(incident.id));
+            .flat_map(|it| it.unevaluated.groups.members(incident.id));
         let members = members.filter_map(|id| directory.monitor_by_id(id));
         let mut monitors: Vec<_> = members.take(limit).cloned().collect();
         if monitors.is_empty() {

@@ -185,7 +185,7 @@ impl ProjectFleet<'_> {
             }
         };
         let reports: HashMap<_, _> = reports.iter().map(|(id, it)| (id, it.as_ref())).collect();
-        for Save { now: channel, .. } in &plan.channels {
+        for Save { after: channel, .. } in &plan.channels {
             let id = &channel.id;
             let notify_shifts = plan.notify_shifts.get(id).copied();
             record(Version::Channel(Box::new(ChannelVersion {
@@ -202,19 +202,19 @@ impl ProjectFleet<'_> {
         let added = added.map(|(id, name)| (name, id)).collect();
         plan.routes
             .iter()
-            .for_each(|save| record(directory.route_version(&save.now, &added)));
+            .for_each(|save| record(directory.route_version(&save.after, &added)));
         plan.monitors
             .iter()
-            .for_each(|save| record(Version::Monitor(Arc::clone(&save.now))));
+            .for_each(|save| record(Version::Monitor(Arc::clone(&save.after))));
         plan.heartbeats
             .iter()
-            .for_each(|save| record(Version::Heartbeat(Arc::clone(&save.now))));
-        for Save { now: page, .. } in &plan.status_pages {
+            .for_each(|save| record(Version::Heartbeat(Arc::clone(&save.after))));
+        for Save { after: page, .. } in &plan.status_pages {
             let stored = directory.page_details(page.id);
             let details = plan
                 .page_details
                 .get(&page.id)
-                .map_or(&*stored, |save| &save.now);
+                .map_or(&*stored, |save| &save.after);
             record(Version::StatusPage(
                 Box::new(page.clone()),
                 Box::new(details.without_posts()),
@@ -222,9 +222,9 @@ impl ProjectFleet<'_> {
         }
         plan.silences
             .iter()
-            .for_each(|save| record(Version::Silence(Box::new(save.now.clone()))));
+            .for_each(|save| record(Version::Silence(Box::new(save.after.clone()))));
         for save in &extras.objectives {
-            record(Version::Objective(Box::new(save.now.clone())));
+            record(Version::Objective(Box::new(save.after.clone())));
         }
     }
 
@@ -245,8 +245,12 @@ impl ProjectFleet<'_> {
             .directory
             .read()
             .lost_references(&names, &plan.references);
-        let monitors = plan.gone.iter().cloned().map(Version::Monitor);
-        let heartbeats = plan.gone_heartbeats.iter().cloned().map(Version::Heartbeat);
+        let monitors = plan.removed_monitors.iter().cloned().map(Version::Monitor);
+        let heartbeats = plan
+            .removed_heartbeats
+            .iter()
+            .cloned()
+            .map(Version::Heartbeat);
         for (version, state) in monitors.chain(heartbeats).zip(states) {
             let id = MonitorId::from_bytes(version.id());
             recorder.removed(&Removed {

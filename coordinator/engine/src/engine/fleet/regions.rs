@@ -5,7 +5,7 @@
 
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::Region;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::text::abbreviated_to;
 use vigilmon_common::time::Time;
 use vigilmon_store::{Change, RegionRecord};
@@ -85,7 +85,7 @@ impl ProjectFleet<'_> {
         match (self.project.id.is_default(), settings.private) {
             (true, Some(private)) => record.private = private,
             (false, Some(false)) => {
-                return Err(CommandError::Refused {
+                return Err(CommandError::Rejected {
                     message: "only regions of the `default` project can be shared".to_owned(),
                     hint: String::new(),
                 }
@@ -96,7 +96,7 @@ impl ProjectFleet<'_> {
         if record.private
             && let Some(users) = self.use_by_other_projects(&region)
         {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: format!("region {region} is in use by {users}"),
                 hint: UNASSIGN_ELSEWHERE.to_owned(),
             }
@@ -193,7 +193,7 @@ impl ProjectFleet<'_> {
         (monitors > 0).then(|| {
             format!(
                 "{} in {}",
-                counted(monitors, "monitor"),
+                pluralize(monitors, "monitor"),
                 list_names("project", &names)
             )
         })
@@ -218,7 +218,7 @@ impl ProjectFleet<'_> {
         let agents: Vec<String> = agents.map(|a| a.record.name.to_string()).collect();
         let tokens = directory.agent_tokens().into_iter();
         let tokens =
-            tokens.filter(|t| t.region == *region && t.is_good(now) && Some(t.id) != except);
+            tokens.filter(|t| t.region == *region && t.is_valid(now) && Some(t.id) != except);
         let tokens: Vec<String> = tokens.map(|t| t.id.to_string()).collect();
         let users = [
             (
@@ -249,7 +249,7 @@ impl ProjectFleet<'_> {
             named.push(elsewhere);
             hints.push(UNASSIGN_ELSEWHERE);
         }
-        Err(CommandError::Refused {
+        Err(CommandError::Rejected {
             message: format!("region {region} is in use by {}", named.join(" and by ")),
             hint: hints.join("; "),
         })

@@ -1,6 +1,6 @@
 //! Commits the uptime reports that [`crate::engine::reports`] has computed.
 
-use vigilmon_common::notify::row::RowSubject;
+use vigilmon_common::notify::outbox::OutboxEntrySubject;
 use vigilmon_common::report::{ChannelReport, Date, Period, outbox_entry};
 use vigilmon_runtime::random;
 use vigilmon_store::Change;
@@ -8,7 +8,7 @@ use vigilmon_store::Change;
 use super::{Failure, Fleet, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object};
-use crate::engine::reports::Basis;
+use crate::engine::reports::ReportInputs;
 
 impl Fleet {
     pub(super) fn wake_reports(&self) {
@@ -27,7 +27,7 @@ impl ProjectFleet<'_> {
     /// discarded, and computed again if it is still due.
     pub(in crate::engine) async fn advance_report(
         &mut self,
-        basis: Basis,
+        basis: ReportInputs,
         reported_until: Date,
         report: Option<(Period, String)>,
     ) -> Result<(), Failure> {
@@ -36,7 +36,7 @@ impl ProjectFleet<'_> {
         }
         let (channel, now) = (basis.channel, self.context.clock.now());
         let entry = report.map(|(period, body)| {
-            let subject = RowSubject::Report(period.to_string());
+            let subject = OutboxEntrySubject::Report(period.to_string());
             outbox_entry(self.context.outbox_ids.next(), subject, channel, body, now)
         });
         let record = ChannelReport {
@@ -44,7 +44,7 @@ impl ProjectFleet<'_> {
             ..basis.report
         };
         let mut changes = vec![Change::PutReport(channel, Box::new(record.clone()))];
-        changes.extend(entry.clone().map(Box::new).map(Change::PutRow));
+        changes.extend(entry.clone().map(Box::new).map(Change::PutOutboxEntry));
         self.commit(changes).await?;
         self.directory.write().set_report(channel, Some(record));
         if let Some(entry) = entry {
@@ -56,7 +56,7 @@ impl ProjectFleet<'_> {
     pub(in crate::engine) async fn test_report(
         &mut self,
         by: &Actor,
-        basis: &Basis,
+        basis: &ReportInputs,
         body: String,
     ) -> Result<String, Failure> {
         let channel = self
@@ -72,12 +72,12 @@ impl ProjectFleet<'_> {
             }));
         };
         let (id, now) = (self.context.outbox_ids.next(), self.context.clock.now());
-        let subject = RowSubject::Test(format!("{:016x}", random::number()));
+        let subject = OutboxEntrySubject::Test(format!("{:016x}", random::number()));
         let entry = outbox_entry(id, subject, channel.id, body, now);
         let (key, name) = (entry.key.clone(), channel.name.as_str());
         let object = format!("channel {}", channel.id);
         let changes = vec![
-            Change::PutRow(Box::new(entry.clone())),
+            Change::PutOutboxEntry(Box::new(entry.clone())),
             audit::entry(by, "channel.test", &object, name, "report", now),
         ];
         self.commit(changes).await?;
@@ -85,7 +85,7 @@ impl ProjectFleet<'_> {
         Ok(key)
     }
 
-    fn is_current(&self, basis: &Basis) -> bool {
-        Basis::read(&self.directory.read(), basis.channel).as_ref() == Some(basis)
+    fn is_current(&self, basis: &ReportInputs) -> bool {
+        ReportInputs::read(&self.directory.read(), basis.channel).as_ref() == Some(basis)
     }
 }

@@ -3,7 +3,7 @@
 
 use vigilmon_common::fleet::system::key_of;
 use vigilmon_common::id::ChannelId;
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::notify::{receipts, resend};
 use vigilmon_store::Change;
 
@@ -64,7 +64,7 @@ impl ProjectFleet<'_> {
         let oldest_first = open.iter().rev();
         let entries: Vec<OutboxEntry> = oldest_first
             .filter_map(|it| {
-                resend::row(it, channel, &routing, now, &mut || {
+                resend::entry(it, channel, &routing, now, &mut || {
                     self.context.outbox_ids.next()
                 })
             })
@@ -78,7 +78,7 @@ impl ProjectFleet<'_> {
                 .iter()
                 .cloned()
                 .map(Box::new)
-                .map(Change::PutRow)
+                .map(Change::PutOutboxEntry)
                 .collect();
             self.commit(changes).await?;
             self.context.notifier.added(entries);
@@ -98,7 +98,7 @@ impl ProjectFleet<'_> {
         let late = receipts::late_acknowledgment(before, entry, &routing, now, &mut ids);
         self.enqueue(Vec::from_iter(late)).await?;
         if let Some(log) = key_of(&incident).and_then(|key| self.system.get_mut(&key)) {
-            log.complete(&incident);
+            log.merge_committed(&incident);
         }
         self.save_revised(incident).await
     }

@@ -100,7 +100,7 @@ impl ProjectFleet<'_> {
 }
 
 fn rejected(message: String, hint: &str) -> CommandError {
-    CommandError::Refused {
+    CommandError::Rejected {
         message,
         hint: hint.to_owned(),
     }

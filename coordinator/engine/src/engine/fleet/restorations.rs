@@ -50,17 +50,17 @@ impl Restorations<'_> {
     /// Gives the restored pages their post numbers and titles. Subscribers are then not sent the old
     /// posts, because mailings start after the newest number.
     pub(super) fn keep_posts(&self, plan: &mut Plan) {
-        for Save { now: page, .. } in &mut plan.status_pages {
+        for Save { after: page, .. } in &mut plan.status_pages {
             let Some(Version::StatusPage(former, stored)) = self.page(page).map(|it| &it.version)
             else {
                 continue;
             };
-            page.posted = former.posted;
+            page.last_post_number = former.last_post_number;
             let new = Save {
-                former: None,
-                now: PageDetails::default(),
+                before: None,
+                after: PageDetails::default(),
             };
-            let details = &mut plan.page_details.entry(page.id).or_insert(new).now;
+            let details = &mut plan.page_details.entry(page.id).or_insert(new).after;
             details.posts.clone_from(&stored.posts);
             details.regroup(former, page);
         }
@@ -69,20 +69,20 @@ impl Restorations<'_> {
     pub(super) fn changes<'a>(&'a self, plan: &'a Plan) -> Changes<'a> {
         let monitors = plan.monitors.iter().filter_map(|save| {
             Some(Change::PutDurable(
-                save.now.id,
-                self.monitor_state(&save.now)?,
+                save.after.id,
+                self.monitor_state(&save.after)?,
             ))
         });
         let heartbeats = plan.heartbeats.iter().filter_map(|save| {
             Some(Change::PutHeartbeatDurable(
-                save.now.id,
-                self.heartbeat_state(&save.now)?,
+                save.after.id,
+                self.heartbeat_state(&save.after)?,
             ))
         });
         let pages = plan
             .status_pages
             .iter()
-            .filter_map(|save| Some((save.now.id, self.page(&save.now)?)));
+            .filter_map(|save| Some((save.after.id, self.page(&save.after)?)));
         let pages = pages.flat_map(|(id, removed)| {
             let posts = removed
                 .posts
@@ -100,7 +100,7 @@ impl Restorations<'_> {
 
     /// Adds the posts and subscribers, before the plan's pages replace these.
     pub(super) fn apply(&self, plan: &Plan, directory: &mut Directory) {
-        for Save { now: page, .. } in &plan.status_pages {
+        for Save { after: page, .. } in &plan.status_pages {
             if let Some(removed) = self.page(page) {
                 let (id, page, posts) = (page.id, page.clone(), removed.posts.clone());
                 directory.put_public_page(PublicPage { page, posts });
@@ -125,11 +125,11 @@ impl ProjectFleet<'_> {
         let monitors = plan
             .monitors
             .iter()
-            .map(|save| (ObjectKind::Monitor, Target::from(&*save.now)));
+            .map(|save| (ObjectKind::Monitor, Target::from(&*save.after)));
         let heartbeats = plan
             .heartbeats
             .iter()
-            .map(|save| (ObjectKind::Heartbeat, Target::from(&*save.now)));
+            .map(|save| (ObjectKind::Heartbeat, Target::from(&*save.after)));
         let (log, mut elapsed) = (self.project.maintenance.read(), None);
         let changed = |(kind, new): (ObjectKind, Target<'_>)| {
             let former = match &extras.restored(kind, new.identity.name.as_str())?.version {

@@ -149,7 +149,7 @@ impl ProjectFleet<'_> {
         let channel = directory.channels().get(&rotation);
         let channel = channel.ok_or_else(|| not_found(Object::Channel, &rotation.to_string()))?;
         if !channel.kind.is_rotation() {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: format!("channel `{}` is not a rotation", channel.name),
                 hint: "list the rotations with `vigilmon on-call list`".to_owned(),
             });

@@ -64,7 +64,13 @@ impl ProjectFleet<'_> {
         }
         let put = |(id, it): (ChannelId, ShiftNotices)| Change::PutShiftNotices(id, Box::new(it));
         let mut changes: Vec<_> = records.iter().cloned().map(put).collect();
-        changes.extend(entries.iter().cloned().map(Box::new).map(Change::PutRow));
+        changes.extend(
+            entries
+                .iter()
+                .cloned()
+                .map(Box::new)
+                .map(Change::PutOutboxEntry),
+        );
         self.commit(changes).await?;
         for (id, record) in records {
             self.directory.write().set_shift_notices(id, Some(record));

@@ -41,7 +41,7 @@ impl ProjectFleet<'_> {
         let mut evicted = None;
         if all.len() >= SILENCES_MAX {
             let oldest = all.iter().position(|one| one.is_over(now)).ok_or_else(|| {
-                CommandError::Refused {
+                CommandError::Rejected {
                     message: format!(
                         "the limit of {SILENCES_MAX} active or scheduled silences has been \
                          reached"

@@ -6,7 +6,7 @@ use vigilmon_common::id::StatusPageId;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::notice::{self, PageDetails, PostDraft};
 use vigilmon_common::status_page::{
-    self, Known, Post, PostStatus, StatusPage, StatusPageDraft, host_taken,
+    self, Post, PostStatus, StatusPage, StatusPageDraft, ValidationContext, host_taken,
 };
 use vigilmon_runtime::random;
 use vigilmon_store::Change;
@@ -29,7 +29,7 @@ impl ProjectFleet<'_> {
         let now = self.context.clock.now();
         let (page, action) = {
             let directory = self.directory.read();
-            let known = Known {
+            let known = ValidationContext {
                 watched: &|reference| directory.find_watched(reference),
                 public_url: &self.context.projects.public_url(),
             };
@@ -50,7 +50,7 @@ impl ProjectFleet<'_> {
             page.project = self.project.id;
             page.created_at = former.map_or(now, |f| f.created_at);
             page.version = former.map_or(1, |f| f.version + 1);
-            page.posted = former.map_or(0, |f| f.posted);
+            page.last_post_number = former.map_or(0, |f| f.last_post_number);
             let all = || directory.status_pages().values().map(|one| &one.page);
             if all().any(|one| one.slug == page.slug && one.id != page.id) {
                 return Err(CommandError::Exists {
@@ -100,28 +100,32 @@ impl ProjectFleet<'_> {
     /// posts are not configuration.
     pub(super) fn keep_posts(&self, plan: &mut Plan) {
         let directory = self.directory.read();
-        let saved = plan.status_pages.iter_mut().map(|save| &mut save.now);
+        let saved = plan.status_pages.iter_mut().map(|save| &mut save.after);
         for page in saved.chain(&mut plan.references.status_pages) {
             let stored = directory.status_pages().get(&page.id);
-            page.posted = stored.map_or(0, |one| one.page.posted);
+            page.last_post_number = stored.map_or(0, |one| one.page.last_post_number);
         }
         for (id, save) in &mut plan.page_details {
             let stored = directory.page_details(*id);
-            save.now.posts.clone_from(&stored.posts);
+            save.after.posts.clone_from(&stored.posts);
         }
-        for Save { former, now: page } in &plan.status_pages {
+        for Save {
+            before: former,
+            after: page,
+        } in &plan.status_pages
+        {
             let Some(former) = former.as_ref().filter(|it| it.entries != page.entries) else {
                 continue;
             };
             let now = PageDetails::clone(&directory.page_details(page.id));
             let unchanged = Save {
-                former: Some(now.clone()),
-                now,
+                before: Some(now.clone()),
+                after: now,
             };
             plan.page_details
                 .entry(page.id)
                 .or_insert(unchanged)
-                .now
+                .after
                 .regroup(former, page);
         }
     }
@@ -176,9 +180,9 @@ impl ProjectFleet<'_> {
         let now = self.context.clock.now();
         details.check_backdated(&public.posts, &draft, now, &mut problems);
         problems.or(())?;
-        public.page.posted += 1;
+        public.page.last_post_number += 1;
         let post = Post {
-            number: public.page.posted,
+            number: public.page.last_post_number,
             at: draft.period.map_or(now, |it| it.to),
             status,
             text,

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use vigilmon_common::fleet::presence::WARM_UP;
-use vigilmon_common::fleet::stages::Stage;
+use vigilmon_common::fleet::stages::ThresholdStatus;
 use vigilmon_common::fleet::system::{self, Cause, cause_key};
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::{Author, Resolution};
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::storage::disk::Level;
-use vigilmon_common::storage::outage::{self, Outage, Recovery, Report};
+use vigilmon_common::storage::outage::{self, Recovery, Report, StoreOutage};
 use vigilmon_common::storage::{Snapshot, lost_commits};
 use vigilmon_common::time::Time;
 use vigilmon_store::{Change, HistoryNo};
@@ -48,7 +48,7 @@ impl Handle {
     }
 
     /// Opens, updates or resolves the incident of a stage.
-    pub async fn set_stage(&self, stage: Stage) -> Result<(), CommandError> {
+    pub async fn set_stage(&self, stage: ThresholdStatus) -> Result<(), CommandError> {
         self.fleet(move |fleet| Box::pin(fleet.set_stage(stage)))
             .await
     }
@@ -62,20 +62,20 @@ impl Handle {
 
     /// Stores the incident of an outage that has just ended, without notifying anybody.
     /// [`Self::report_outage`] resolves it.
-    pub async fn record_outage(&self, outage: Outage) -> Result<(), CommandError> {
+    pub async fn record_outage(&self, outage: StoreOutage) -> Result<(), CommandError> {
         self.fleet(move |fleet| Box::pin(fleet.record_outage(outage)))
             .await
     }
 
     /// The outage whose incident is stored and open.
     #[must_use]
-    pub fn open_outage(&self) -> Option<Outage> {
-        Outage::find_open(self.incidents(true).iter().map(AsRef::as_ref))
+    pub fn open_outage(&self) -> Option<StoreOutage> {
+        StoreOutage::find_open(self.incidents(true).iter().map(AsRef::as_ref))
     }
 
     /// Whether the incident of an outage is stored and resolved.
     #[must_use]
-    pub fn has_resolved(&self, outage: Outage) -> bool {
+    pub fn has_resolved(&self, outage: StoreOutage) -> bool {
         self.project
             .incidents
             .get(outage.id)
@@ -86,7 +86,7 @@ impl Handle {
     /// resolves the incident with a list of the monitors that failed. The resolution also waits until
     /// `recovery` is settled. The results are read in the meantime, before they are compacted.
     pub async fn report_outage(&self, recovery: watch::Receiver<Recovery>) -> anyhow::Result<()> {
-        let Some(Outage { since, .. }) = self.open_outage() else {
+        let Some(StoreOutage { since, .. }) = self.open_outage() else {
             return Ok(());
         };
         let (mut report, clock) = (Report::new(since, since), self.clock());
@@ -179,29 +179,36 @@ impl Handle {
 }
 
 impl ProjectFleet<'_> {
-    async fn set_stage(&mut self, Stage { code, about, level }: Stage) -> Result<(), Failure> {
+    async fn set_stage(
+        &mut self,
+        ThresholdStatus {
+            code,
+            resource,
+            level,
+        }: ThresholdStatus,
+    ) -> Result<(), Failure> {
         let now = self.context.clock.now();
         let summary = match level {
             Level::Low(summary) => summary,
             Level::Marginal => return Ok(()),
-            Level::Sufficient => return self.close_system(&cause_key(code, &about), now).await,
+            Level::Sufficient => return self.close_system(&cause_key(code, &resource), now).await,
         };
         tracing::warn!(reason = summary, "the coordinator needs attention");
         let cause = Cause {
             code,
-            about,
+            resource,
             summary,
             affected: Vec::new(),
             since: now,
             project: ProjectId::DEFAULT,
         };
-        match self.is_open(code, &cause.about) {
+        match self.is_open(code, &cause.resource) {
             true => self.upsert_system(cause, None, now).await,
             false => self.open_system(cause, now).await,
         }
     }
 
-    async fn record_outage(&mut self, outage: Outage) -> Result<(), Failure> {
+    async fn record_outage(&mut self, outage: StoreOutage) -> Result<(), Failure> {
         let log = self.fleet.system.entry(outage::key()).or_default();
         if log.open.is_some() || self.project.incidents.get(outage.id).is_some() {
             return Ok(());

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use vigilmon_common::account::Email;
 use vigilmon_common::id::StatusPageId;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::status_page::subscriber::{
     Added, SUBSCRIBERS_MAX, SubscriberChange, Subscribers,
 };
@@ -70,7 +70,7 @@ impl ProjectFleet<'_> {
     ) -> Result<Added, Failure> {
         let public = self.find_status_page(reference)?;
         let (page, now) = (&public.page, self.context.clock.now());
-        let refused = |message, hint: &str| CommandError::Refused {
+        let refused = |message, hint: &str| CommandError::Rejected {
             message,
             hint: hint.to_owned(),
         };
@@ -96,7 +96,7 @@ impl ProjectFleet<'_> {
         })?;
         let (object, detail) = (
             format!("status_page {}", page.id),
-            counted(added.added, "subscriber"),
+            pluralize(added.added, "subscriber"),
         );
         let entry = audit::entry(
             by,

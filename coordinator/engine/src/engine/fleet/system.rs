@@ -7,8 +7,8 @@ use vigilmon_common::incident::{
     AFFECTED_MAX, ActionKind, Author, Incident, IncidentLog, Resolution, Subject,
 };
 use vigilmon_common::notify::body::Body;
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 use vigilmon_common::notify::plan::plan;
-use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::notify::silenced;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
@@ -21,7 +21,7 @@ use crate::engine::{audit, events};
 
 impl ProjectFleet<'_> {
     pub(super) async fn open_system(&mut self, cause: Cause, now: Time) -> Result<(), Failure> {
-        if self.is_open(cause.code, &cause.about) {
+        if self.is_open(cause.code, &cause.resource) {
             return Ok(());
         }
         let (opened, first) = self.begin_system(cause, now, |_| {});
@@ -114,28 +114,30 @@ impl ProjectFleet<'_> {
     }
 
     /// Whether the project has an open incident with this cause.
-    pub(super) fn is_open(&self, code: ReasonCode, about: &str) -> bool {
-        let log = self.system.get(&project_key(self.project.id, code, about));
+    pub(super) fn is_open(&self, code: ReasonCode, resource: &str) -> bool {
+        let log = self
+            .system
+            .get(&project_key(self.project.id, code, resource));
         log.is_some_and(|log| log.open.is_some())
     }
 
     /// The first of a cause's numbered subjects that has no open incident.
-    pub(super) fn unused_subject(&self, code: ReasonCode, about: fn(usize) -> String) -> String {
+    pub(super) fn unused_subject(&self, code: ReasonCode, resource: fn(usize) -> String) -> String {
         let mut number = 1;
-        while self.is_open(code, &about(number)) {
+        while self.is_open(code, &resource(number)) {
             number += 1;
         }
-        about(number)
+        resource(number)
     }
 
     /// Resolves the project's incident with this cause, if one is open.
     pub(super) async fn resolve_cause(
         &mut self,
         code: ReasonCode,
-        about: &str,
+        resource: &str,
         now: Time,
     ) -> Result<(), Failure> {
-        self.close_system(&project_key(self.project.id, code, about), now)
+        self.close_system(&project_key(self.project.id, code, resource), now)
             .await
     }
 
@@ -180,7 +182,7 @@ impl ProjectFleet<'_> {
             return Ok(open.clone());
         }
         if let (ActionKind::Resolve { force: false }, Some(open)) = (&action, open) {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: format!("incident {id} is still ongoing: {}", open.reason),
                 hint: "acknowledge it (`incident ack`), or add --force".to_owned(),
             }
@@ -207,11 +209,11 @@ impl ProjectFleet<'_> {
         let now = self.context.clock.now();
         let mut all = self.system.values().filter_map(|log| log.open.as_ref());
         let open = all
-            .find(|open| entry.subject == RowSubject::Incident(open.id))
+            .find(|open| entry.subject == OutboxEntrySubject::Incident(open.id))
             .cloned();
         let mut out = PendingCommit::default();
         match open {
-            None => out.add_entry(silenced::over(entry)),
+            None => out.add_entry(silenced::cancel_obsolete(entry)),
             Some(open) => {
                 let project = self.context.projects.get(open.project());
                 self.fleet
@@ -235,7 +237,7 @@ impl ProjectFleet<'_> {
         let recipients = self.recipients(&open);
         let committed = out.fire(&self.context, entry, open, &recipients, &routing, now);
         if let Some(log) = system::key_of(committed).and_then(|key| self.system.get_mut(&key)) {
-            log.complete(committed);
+            log.merge_committed(committed);
         }
     }
 
@@ -257,7 +259,7 @@ impl ProjectFleet<'_> {
         changes.extend(
             entries
                 .iter()
-                .map(|entry| Change::PutRow(Box::new(entry.clone()))),
+                .map(|entry| Change::PutOutboxEntry(Box::new(entry.clone()))),
         );
         let event = Body::of_transition(&incident, &routing.public_url);
         changes.extend(event.map(|body| events::change(incident.project(), body)));
@@ -270,14 +272,14 @@ impl ProjectFleet<'_> {
         );
         let key = system::key_of(&incident);
         if let Some(incidents) = key.and_then(|key| self.system.get_mut(&key)) {
-            incidents.complete(&incident);
+            incidents.merge_committed(&incident);
         }
         if !incident.is_open() && system::unavailable_region(&incident).is_some() {
             // The cache still has this incident as open.
             let open = self.project.incidents.open();
             let regions = open.iter().filter_map(|it| system::unavailable_region(it));
             self.health()
-                .unjudged
+                .unevaluated
                 .region_returned(regions.collect(), now);
         }
         self.project.incidents.put(incident);

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use vigilmon_common::account::{
-    Account, AccountError, Accounts, Credentials, Email, Identity, Joiner, LinkTarget, MemberRole,
+    Account, AccountError, Accounts, Credentials, Email, Identity, Invitee, LinkTarget, MemberRole,
     Totp, Update,
 };
 use vigilmon_common::id::ProjectId;
@@ -137,15 +137,15 @@ impl Handle {
     pub async fn accept_invitation(
         &self,
         secret: &str,
-        joiner: Joiner,
+        invitee: Invitee,
     ) -> Result<(ProjectId, Option<String>)> {
         let Some(LinkTarget::Invitation { project, .. }) = self.account_link(secret) else {
             return Err(AccountError::InvalidLink);
         };
         let link = token::digest(secret);
         let (secret, session) = new_secret();
-        let is_new = !matches!(joiner, Joiner::Account(_));
-        self.as_user(move |accounts, now| accounts.accept_invitation(&link, joiner, session, now))
+        let is_new = !matches!(invitee, Invitee::Account(_));
+        self.as_user(move |accounts, now| accounts.accept_invitation(&link, invitee, session, now))
             .await?;
         Ok((project, is_new.then_some(secret)))
     }

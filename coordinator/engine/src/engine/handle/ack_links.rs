@@ -7,7 +7,7 @@ use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{ActionKind, Incident};
 use vigilmon_common::notify::ack::{DigestLink, LoggedAttempt};
 use vigilmon_common::time::Time;
-use vigilmon_store::{DeliveryPlace, DeliveryResult, StoreError};
+use vigilmon_store::{DeliveryCursor, DeliveryResult, StoreError};
 
 use super::Handle;
 use crate::engine::command::{Actor, CommandError};
@@ -31,9 +31,9 @@ impl Handle {
         let routing = self.project.routing();
         let is_call = (routing.channels.get(&link.channel)).is_some_and(|it| it.kind.is_call());
         let mut covered = BTreeMap::new();
-        let mut before = DeliveryPlace {
+        let mut before = DeliveryCursor {
             at: link.at.moved(1),
-            ..DeliveryPlace::END
+            ..DeliveryCursor::END
         };
         for _ in 0..PAGES_MAX {
             let records = history.deliveries(link.channel, before, PAGE).await?;
@@ -51,7 +51,7 @@ impl Handle {
                 }
             }
             match records.get(PAGE - 1).filter(|last| last.at >= link.since()) {
-                Some(last) => before = last.place(),
+                Some(last) => before = last.cursor(),
                 None => break,
             }
         }

@@ -112,9 +112,9 @@ fleet_commands! {
 #[cfg(test)]
 impl Handle {
     /// Reviews the monitors without a quorum or a verdict, without waiting for the fleet owner's timer.
-    pub(in crate::engine) async fn review_unjudged(&self) {
+    pub(in crate::engine) async fn review_unevaluated(&self) {
         let now = self.clock().now();
-        let review = self.fleet(move |fleet| Box::pin(fleet.review_all_unjudged(now)));
+        let review = self.fleet(move |fleet| Box::pin(fleet.review_all_unevaluated(now)));
         review.await.unwrap();
     }
 }

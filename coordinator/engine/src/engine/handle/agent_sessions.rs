@@ -14,7 +14,7 @@ use vigilmon_common::vote::SummaryEntry;
 use vigilmon_store::{RegionResult, StoreError};
 
 use super::Handle;
-use crate::engine::command::{Arrival, CommandError, owner_of, send};
+use crate::engine::command::{CommandError, ConnectingAgent, owner_of, send};
 use crate::engine::directory::{AgentView, Key};
 use crate::engine::dispatch::ToAgent;
 use crate::engine::fleet;
@@ -22,11 +22,11 @@ use crate::engine::owner::ShardMessage;
 
 /// Live results that were submitted to their owners and may not be stored yet.
 #[derive(Debug)]
-pub struct HandedOver {
+pub struct SubmittedResults {
     waiting: Vec<oneshot::Receiver<()>>,
 }
 
-impl HandedOver {
+impl SubmittedResults {
     /// Waits until all results are stored and evaluated.
     ///
     /// # Errors
@@ -82,7 +82,7 @@ impl Handle {
     }
 
     /// Records an agent's health and the monitors that it rejects.
-    pub fn agent_said(
+    pub fn record_agent_status(
         &self,
         agent: AgentId,
         health: Option<Health>,
@@ -107,7 +107,7 @@ impl Handle {
         &self,
         region: &Region,
         results: Vec<CheckResult>,
-    ) -> Result<HandedOver, CommandError> {
+    ) -> Result<SubmittedResults, CommandError> {
         self.context.dispatch.record_declines(&results);
         let owners = self.owners.len();
         let mut groups: Vec<Vec<RegionResult>> = (0..owners).map(|_| Vec::new()).collect();
@@ -126,7 +126,7 @@ impl Handle {
                 waiting.push(stored);
             }
         }
-        Ok(HandedOver { waiting })
+        Ok(SubmittedResults { waiting })
     }
 
     /// Durably stores backfilled results, which do not produce votes.
@@ -148,7 +148,7 @@ impl Handle {
         let failed = |error: StoreError| CommandError::Unavailable(error.to_string());
         let history = &self.context.stores.history;
         let mut ticket = self.context.applied.begin(history.last());
-        let no = history.append_back_filled(&results).await.map_err(failed)?;
+        let no = history.append_backfilled(&results).await.map_err(failed)?;
         ticket.stored(no);
         ticket.applied();
         Ok(())
@@ -193,7 +193,7 @@ impl Handle {
     }
 
     /// Delivers the result of an on-demand check to the waiting caller.
-    pub fn answer(&self, nonce: u64, result: Result<CheckResult, Reason>) {
+    pub fn deliver_result(&self, nonce: u64, result: Result<CheckResult, Reason>) {
         self.pending_checks.complete(nonce, result);
     }
 }
@@ -204,6 +204,6 @@ fleet_commands! {
     ///
     /// # Errors
     /// The agent's token has since been revoked, or the engine is stopping.
-    pub fn connect(arrival: Arrival, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>) -> Snapshot
+    pub fn connect(arrival: ConnectingAgent, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>) -> Snapshot
         = connect(arrival, peer, sender);
 }

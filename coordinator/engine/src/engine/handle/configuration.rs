@@ -21,7 +21,7 @@ use crate::engine::configuration::{
     Configuration, DesiredConfiguration, DesiredMonitors, Plan, PlanExtras, PlanInput, plan,
 };
 use crate::engine::trust::TargetPolicy;
-use crate::notify::Waiting;
+use crate::notify::PendingNotification;
 
 impl Handle {
     /// The current routing, from which notifications are planned.
@@ -78,7 +78,10 @@ impl Handle {
     ///
     /// # Errors
     /// The notifier does not respond.
-    pub async fn waiting_for(&self, channel: ChannelId) -> Result<Vec<Waiting>, CommandError> {
+    pub async fn waiting_for(
+        &self,
+        channel: ChannelId,
+    ) -> Result<Vec<PendingNotification>, CommandError> {
         let waiting = self.context.notifier.waiting(channel).await;
         let busy = "the notifier is not responding".to_owned();
         waiting.ok_or(CommandError::Unavailable(busy))
@@ -151,7 +154,7 @@ impl Handle {
         let plan = plan(&input, desired, earlier)?;
         let mut taken = Problems::none();
         for save in &plan.status_pages {
-            if let Err(error) = self.context.projects.check_unique(&save.now) {
+            if let Err(error) = self.context.projects.check_unique(&save.after) {
                 taken.add("status_pages", error.to_string(), "");
             }
         }

@@ -17,9 +17,9 @@ use vigilmon_store::{PingKeyRecord, StoreError};
 
 use super::Handle;
 use crate::engine::command::{Actor, CommandError, Object, not_found, send};
-use crate::engine::directory::{Key, PingTarget, SlugRefusal};
+use crate::engine::directory::{Key, PingTarget, SlugRejection};
 use crate::engine::heartbeats::{
-    HeartbeatMessage, InFlightPing, IntakeStatus, PingMessage, PingRefusal, PingRequest,
+    HeartbeatMessage, InFlightPing, IntakeStatus, PingMessage, PingRejection, PingRequest,
 };
 use crate::engine::statuses::HeartbeatStatuses;
 
@@ -58,7 +58,7 @@ impl Handle {
     ///
     /// # Errors
     /// The key is unknown, or the slug does not match exactly one heartbeat.
-    pub fn find_slug(&self, key: &str, slug: &str) -> Result<PingTarget, SlugRefusal> {
+    pub fn find_slug(&self, key: &str, slug: &str) -> Result<PingTarget, SlugRejection> {
         let (project, digest) = self.secret_owner(key);
         project.directory.read().slug_target(&digest, slug)
     }
@@ -76,7 +76,11 @@ impl Handle {
     ///
     /// # Errors
     /// The heartbeat was removed, too many pings are queued, or the engine is stopping.
-    pub async fn ping(&self, ping: InFlightPing, request: PingRequest) -> Result<(), PingRefusal> {
+    pub async fn ping(
+        &self,
+        ping: InFlightPing,
+        request: PingRequest,
+    ) -> Result<(), PingRejection> {
         let (done, response) = oneshot::channel();
         let message = Box::new(PingMessage {
             ping,
@@ -88,9 +92,9 @@ impl Handle {
             .mailbox
             .try_send(HeartbeatMessage::Ping(message));
         match sent {
-            Ok(()) => response.await.unwrap_or(Err(PingRefusal::Stopping)),
-            Err(TrySendError::Full(_)) => Err(PingRefusal::Overloaded),
-            Err(TrySendError::Closed(_)) => Err(PingRefusal::Stopping),
+            Ok(()) => response.await.unwrap_or(Err(PingRejection::Stopping)),
+            Err(TrySendError::Full(_)) => Err(PingRejection::Overloaded),
+            Err(TrySendError::Closed(_)) => Err(PingRejection::Stopping),
         }
     }
 

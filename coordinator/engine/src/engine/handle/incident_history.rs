@@ -25,12 +25,12 @@ const UNIQUE_PREFIX_LEN: usize = 8;
 
 /// A pagination cursor in the incident list, which is sorted newest first.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub struct IncidentPlace {
+pub struct IncidentCursor {
     decided: Time,
     id: IncidentId,
 }
 
-impl IncidentPlace {
+impl IncidentCursor {
     #[must_use]
     pub fn of(incident: &Incident) -> Self {
         Self {
@@ -179,7 +179,7 @@ impl Handle {
                 _ => break,
             }
         }
-        found.sort_by_key(|one| Reverse(IncidentPlace::of(one)));
+        found.sort_by_key(|one| Reverse(IncidentCursor::of(one)));
         found.truncate(limit);
         Ok(found)
     }
@@ -188,7 +188,7 @@ impl Handle {
     pub async fn incidents_behind(
         &self,
         monitor: Option<MonitorId>,
-        place: Option<IncidentPlace>,
+        place: Option<IncidentCursor>,
         only_open: bool,
         limit: usize,
     ) -> Result<Vec<Arc<Incident>>, CommandError> {
@@ -204,11 +204,11 @@ impl Handle {
     pub async fn find_incidents(
         &self,
         filter: &IncidentFilter,
-        place: Option<IncidentPlace>,
+        place: Option<IncidentCursor>,
         limit: usize,
     ) -> Result<Vec<Arc<Incident>>, CommandError> {
         let matches = |one: &Incident| {
-            place.is_none_or(|place| IncidentPlace::of(one) < place) && filter.matches(one)
+            place.is_none_or(|place| IncidentCursor::of(one) < place) && filter.matches(one)
         };
         let only_open = !filter.accepts(IncidentStatus::Resolved);
         let mut found =
@@ -224,7 +224,7 @@ impl Handle {
             let older = self.find_older(filter, (oldest, newest), matches, limit);
             found.extend(older.await?.into_iter().map(Arc::new));
         }
-        found.sort_by_key(|one| Reverse(IncidentPlace::of(one)));
+        found.sort_by_key(|one| Reverse(IncidentCursor::of(one)));
         // An incident that is being archived can be in both stores.
         found.dedup_by_key(|one| one.id);
         found.truncate(limit);
@@ -252,13 +252,13 @@ mod tests {
 
     #[test]
     fn a_cursor_round_trips_through_its_page_token() {
-        let place = IncidentPlace {
+        let place = IncidentCursor {
             decided: Time::from_secs(5),
             id: IncidentId::from_bytes([3; 16]),
         };
-        assert_eq!(IncidentPlace::read(&place.write()), Some(place));
+        assert_eq!(IncidentCursor::read(&place.write()), Some(place));
         for bad in ["", "i:", "i:5", "i:5:x", "n:api"] {
-            assert_eq!(IncidentPlace::read(bad), None, "{bad}");
+            assert_eq!(IncidentCursor::read(bad), None, "{bad}");
         }
     }
 }

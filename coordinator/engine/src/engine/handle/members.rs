@@ -241,11 +241,11 @@ fn command_error(error: AccountError, object: Object, email: &Email) -> CommandE
             object,
             name: email.to_string(),
         },
-        AccountError::LastAdmin => CommandError::Refused {
+        AccountError::LastAdmin => CommandError::Rejected {
             message: format!("{email} is the last admin"),
             hint: "give another member the admin role first".to_owned(),
         },
-        error => CommandError::Refused {
+        error => CommandError::Rejected {
             message: error.to_string(),
             hint: String::new(),
         },

@@ -11,10 +11,10 @@ use tokio::sync::Mutex;
 use tokio::task::{spawn_blocking, yield_now};
 use vigilmon_common::id::{MonitorId, ObjectiveId};
 use vigilmon_common::name::{Name, has_labels};
-use vigilmon_common::objective::{Figures, Member, Objective, ObjectiveDraft};
+use vigilmon_common::objective::{Member, Objective, ObjectiveDraft, ObjectiveStats};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::Month;
-use vigilmon_common::uptime::{Judged, Spans};
+use vigilmon_common::uptime::{Evaluable, Spans};
 
 use super::Handle;
 use super::uptime::{BATCH, Watched};
@@ -24,7 +24,7 @@ use crate::engine::command::{Actor, CommandError};
 const REUSE_FOR: Duration = Duration::from_secs(10);
 
 /// All objectives of a project with their figures, ordered by ID.
-pub type Measured = Arc<Vec<(Objective, Figures)>>;
+pub type ObjectiveResults = Arc<Vec<(Objective, ObjectiveStats)>>;
 
 /// The latest calculations for the objectives' windows and for a month. Each is locked while it is
 /// calculated, so that concurrent requests share it.
@@ -34,7 +34,7 @@ pub(crate) struct FigureCache([Arc<Mutex<Option<Calculation>>>; 2]);
 struct Calculation {
     month: Option<Month>,
     finished_at: Time,
-    measured: Measured,
+    measured: ObjectiveResults,
 }
 
 impl Calculation {
@@ -76,7 +76,10 @@ impl Handle {
     ///
     /// # Errors
     /// The history of an old month cannot be read.
-    pub async fn measure_objectives(&self, month: Option<Month>) -> Result<Measured, CommandError> {
+    pub async fn measure_objectives(
+        &self,
+        month: Option<Month>,
+    ) -> Result<ObjectiveResults, CommandError> {
         let slot = &self.project.objective_figures.0[usize::from(month.is_some())];
         let mut cached = Arc::clone(slot).lock_owned().await;
         let objectives = Vec::from_iter(self.directory.read().objectives().values().cloned());
@@ -89,7 +92,7 @@ impl Handle {
         }
         let periods = Vec::from_iter(objectives.iter().map(|it| it.period(month, now)));
         let Some(from) = periods.iter().map(|it| it.from).min() else {
-            return Ok(Measured::default());
+            return Ok(ObjectiveResults::default());
         };
         let Membership { watched, indexes } = self.membership(&objectives).await;
         let (members, ran) = self.copy_histories(watched, from, now).await?;
@@ -99,7 +102,7 @@ impl Handle {
             let all = objectives.into_iter().zip(periods).zip(indexes);
             let measured = Arc::new(Vec::from_iter(all.map(|((objective, period), indexes)| {
                 let own = Vec::from_iter(indexes.into_iter().map(|index| &members[index]));
-                let figures = Figures::new(objective.target, period, &own, &ran, now);
+                let figures = ObjectiveStats::new(objective.target, period, &own, &ran, now);
                 (objective, figures)
             })));
             *cached = Some(Calculation {
@@ -149,7 +152,7 @@ impl Handle {
         from: Time,
         now: Time,
     ) -> Result<(Vec<Member>, Spans), CommandError> {
-        let older = self.older_marks(from, now, false).await?;
+        let older = self.older_uptime_marks(from, now, false).await?;
         let mut members = Vec::with_capacity(watched.len());
         for batch in watched.chunks(BATCH) {
             let ids = Vec::from_iter(batch.iter().map(|it| it.id));
@@ -162,7 +165,7 @@ impl Handle {
                         .map(|(one, evaluation)| Member {
                             name: one.name.clone(),
                             history: log.history(one.id, one.created_at, evaluation),
-                            is_evaluated: evaluation == Judged::Yes,
+                            is_evaluated: evaluation == Evaluable::Yes,
                         }),
                 );
             });

@@ -142,7 +142,7 @@ impl Handle {
     }
 
     /// Liveness check: whether every owner task responds, after processing its queued messages.
-    pub async fn answers(&self) -> bool {
+    pub async fn is_responsive(&self) -> bool {
         let probes = self.probe_owners().map(|(_, probe)| probe);
         !join_all(probes).await.contains(&false)
     }
@@ -186,7 +186,7 @@ impl Handle {
     /// Whether alerting works: all owners respond, a commit syncs, and the notifier responds.
     pub async fn can_alert(&self) -> bool {
         let no_channel = ChannelId::from_bytes([0; 16]);
-        self.answers().await
+        self.is_responsive().await
             && self.context.stores.state.commit(Vec::new()).await.is_ok()
             && self.context.stores.failure().is_none()
             && self.context.notifier.waiting(no_channel).await.is_some()

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::MonitorSpec;
-use vigilmon_common::monitor::draft::{Known, MonitorDraft};
+use vigilmon_common::monitor::draft::{MonitorDraft, ValidationContext};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::outcome::{Reason, ReasonCode};
 use vigilmon_common::problem::Problems;
@@ -109,7 +109,7 @@ impl Handle {
             CheckTarget::Inline(draft) => (self.check_draft(&draft)?, None),
         };
         if self.pending_checks.lock().len() + spec.regions.len() > PENDING_MAX {
-            return Err(CommandError::Refused {
+            return Err(CommandError::Rejected {
                 message: format!(
                     "the limit of {PENDING_MAX} pending on-demand checks has been reached"
                 ),
@@ -179,7 +179,7 @@ impl Handle {
         let replaced = replaces.and_then(|name| directory.monitor_named(name));
         let stored = replaced.map_or(&[][..], |it| &it.spec.regions);
         let draft = &*directory.default_regions().apply(draft, stored);
-        draft.check(&Known {
+        draft.check(&ValidationContext {
             dependencies: Some(directory.dependency_scope(replaced.map(|it| it.id))),
             regions: Some(&regions),
             channels: Some(&channels),
@@ -214,8 +214,8 @@ impl Handle {
             spacing: Duration::ZERO,
             delay: Duration::ZERO,
             timeout: None,
-            what: Target::Inline(Some(Arc::clone(check_spec))),
-            answer: true,
+            target: Target::Inline(Some(Arc::clone(check_spec))),
+            returns_results: true,
         };
         if self.context.dispatch.request_check(agent.0, request) {
             return Ok(nonce);

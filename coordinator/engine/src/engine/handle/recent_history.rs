@@ -94,7 +94,7 @@ impl Handle {
                 let mut causes = Causes::default();
                 if let Some(incident) = incidents.iter().find(|it| it.id == incident) {
                     let reason = incident.current_reason().to_string();
-                    for region in &incident.named {
+                    for region in &incident.affected_regions {
                         causes.set(region, &reason);
                     }
                 }

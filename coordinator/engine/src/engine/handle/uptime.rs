@@ -8,19 +8,20 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::{Name, has_labels};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{
-    CountedOutages, IN_MEMORY, Judged, LATELY, Mark, Span, Uptime, UptimeAt, outages,
+    CountedOutages, Evaluable, IN_MEMORY, Span, UPTIME_PERIODS, Uptime, UptimeAt, UptimeMark,
+    outages,
 };
 
 use super::Handle;
 use crate::engine::command::CommandError;
-use crate::engine::older_marks::OlderMarks;
+use crate::engine::older_uptime_marks::OlderUptimeMarks;
 use crate::engine::uptime::{close_unevaluated, of_heartbeat, of_monitor};
 
 /// How many monitors are read while the uptime log is locked against the owners.
 pub(crate) const BATCH: usize = 200;
 
-/// Recent uptime, with one value for each period of [`LATELY`].
-pub type UptimeLately = [Uptime; LATELY.len()];
+/// Recent uptime, with one value for each period of [`UPTIME_PERIODS`].
+pub type RecentUptimes = [Uptime; UPTIME_PERIODS.len()];
 
 /// A monitor or heartbeat in an uptime report.
 #[derive(Clone, Debug)]
@@ -78,18 +79,18 @@ impl Handle {
     /// The recent uptime of these monitors and heartbeats. It is computed from memory, which is
     /// fast enough for every row of a list.
     #[must_use]
-    pub fn uptime_lately(&self, targets: &[MonitorId]) -> HashMap<MonitorId, UptimeLately> {
+    pub fn recent_uptimes(&self, targets: &[MonitorId]) -> HashMap<MonitorId, RecentUptimes> {
         let created: Vec<(MonitorId, Time)> = {
             let directory = self.directory.read();
             let created = |id: &MonitorId| Some((*id, directory.watched_since(*id)?));
             targets.iter().filter_map(created).collect()
         };
         let now = self.context.clock.now();
-        let spans = LATELY.map(|(_, back)| Span {
+        let spans = UPTIME_PERIODS.map(|(_, back)| Span {
             from: now - back,
             to: now,
         });
-        let evaluable: Vec<Judged> = created
+        let evaluable: Vec<Evaluable> = created
             .iter()
             .map(|(id, _)| self.evaluability(*id))
             .collect();
@@ -110,12 +111,12 @@ impl Handle {
             from: now - period,
             to: now,
         };
-        let evaluable: Vec<Judged> = targets
+        let evaluable: Vec<Evaluable> = targets
             .iter()
             .map(|(id, _)| self.evaluability(*id))
             .collect();
         self.read_uptime(span.from, now, |log| {
-            let uptime = |(&(id, created), evaluable): (&(MonitorId, Time), Judged)| {
+            let uptime = |(&(id, created), evaluable): (&(MonitorId, Time), Evaluable)| {
                 let [uptime] = log.of(id, created, evaluable, [span]);
                 uptime
             };
@@ -166,10 +167,12 @@ impl Handle {
     ) -> Result<Vec<Uptime>, CommandError> {
         let now = self.context.clock.now();
         let ids: Vec<MonitorId> = targets.iter().map(|one| one.id).collect();
-        let older = self.older_marks(span.from, now, is_continued).await?;
-        let evaluable: Vec<Judged> = ids.iter().map(|id| self.evaluability(*id)).collect();
+        let older = self
+            .older_uptime_marks(span.from, now, is_continued)
+            .await?;
+        let evaluable: Vec<Evaluable> = ids.iter().map(|id| self.evaluability(*id)).collect();
         let read = |log: &UptimeAt<'_>| {
-            let uptime = |(one, evaluable): (&Watched, Judged)| {
+            let uptime = |(one, evaluable): (&Watched, Evaluable)| {
                 let [uptime] = log.of(one.id, one.created_at, evaluable, [span]);
                 if let Some(all) = outages.as_mut().filter(|_| uptime.outages > 0) {
                     all.extend(log.counted_outages(one.id, one.created_at, evaluable, span));
@@ -185,7 +188,7 @@ impl Handle {
     pub(super) fn read_extended<T>(
         &self,
         ids: &[MonitorId],
-        older: Option<&OlderMarks>,
+        older: Option<&OlderUptimeMarks>,
         from: Time,
         now: Time,
         read: impl FnOnce(&UptimeAt<'_>) -> T,
@@ -201,26 +204,26 @@ impl Handle {
     }
 
     /// The marks since `from`, unless the in-memory log has all of them.
-    pub(super) async fn older_marks(
+    pub(super) async fn older_uptime_marks(
         &self,
         from: Time,
         now: Time,
         may_reuse: bool,
-    ) -> Result<Option<Arc<OlderMarks>>, CommandError> {
+    ) -> Result<Option<Arc<OlderUptimeMarks>>, CommandError> {
         if from >= now - IN_MEMORY {
             return Ok(None);
         }
-        let cache = &self.context.older_marks;
+        let cache = &self.context.older_uptime_marks;
         if may_reuse && let Some(cached) = cache.get(self.project.id, from) {
             return Ok(Some(cached));
         }
         // The history lacks the outages of incidents that are not archived yet. These are read
         // first, so that an incident that is being archived is found in one of the two.
         let incidents = self.incidents(false);
-        let mut marks: Vec<Mark> = incidents.iter().flat_map(|one| outages(one)).collect();
+        let mut marks: Vec<UptimeMark> = incidents.iter().flat_map(|one| outages(one)).collect();
         let stored = self.stores().history.marks(from).await;
         marks.extend(stored.map_err(|error| CommandError::Unavailable(error.to_string()))?);
-        let older = Arc::new(OlderMarks::new(self.project.id, from, marks));
+        let older = Arc::new(OlderUptimeMarks::new(self.project.id, from, marks));
         cache.set(Some(Arc::clone(&older)));
         Ok(Some(older))
     }
@@ -237,7 +240,7 @@ impl Handle {
         })
     }
 
-    pub(super) fn evaluability(&self, id: MonitorId) -> Judged {
+    pub(super) fn evaluability(&self, id: MonitorId) -> Evaluable {
         let monitor = self.project.statuses.read().get(&id).map(of_monitor);
         let heartbeat = || {
             self.project
@@ -246,7 +249,7 @@ impl Handle {
                 .get(&id)
                 .map(of_heartbeat)
         };
-        monitor.or_else(heartbeat).unwrap_or(Judged::Yes)
+        monitor.or_else(heartbeat).unwrap_or(Evaluable::Yes)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Keeps the holds of open heartbeat incidents current.
 
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 
 use super::owner::Owner;
 use crate::engine::pending_commit::PendingCommit;
@@ -16,7 +16,7 @@ impl Owner {
         if let Some(entry) = self.heartbeats.get_mut(&id)
             && let Some(changed) = out.receipt(entry.state.incident(), outbox_entry)
         {
-            entry.state.complete(changed);
+            entry.state.merge_committed(changed);
         }
     }
 
@@ -35,7 +35,7 @@ impl Owner {
                 .passed_at
                 .insert(id, entry.state.last_success());
             if let Some(changed) = out.update_holds(&self.context, entry.state.incident(), now) {
-                entry.state.complete(changed);
+                entry.state.merge_committed(changed);
             }
         }
     }

@@ -32,7 +32,7 @@ pub struct PingRequest {
 
 /// The reason that a ping was rejected. A rejected ping is not stored.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum PingRefusal {
+pub enum PingRejection {
     /// The heartbeat was removed.
     #[error("not found")]
     Gone,
@@ -49,7 +49,7 @@ pub(crate) struct PingMessage {
     pub(crate) ping: InFlightPing,
     pub(crate) request: PingRequest,
     /// Completed once the ping is stored and applied.
-    pub(crate) done: oneshot::Sender<Result<(), PingRefusal>>,
+    pub(crate) done: oneshot::Sender<Result<(), PingRejection>>,
 }
 
 pub(crate) enum HeartbeatMessage {

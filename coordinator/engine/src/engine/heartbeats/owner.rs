@@ -11,15 +11,15 @@ use vigilmon_common::heartbeat::{
     Input, Intake, MARK_EVERY, StatusSummary,
 };
 use vigilmon_common::id::{MonitorId, ProjectId};
-use vigilmon_common::incident::Refusal;
+use vigilmon_common::incident::Rejection;
 use vigilmon_common::notify::hold::{self, Checks};
-use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
 use super::checkpoint::Checkpoint;
 use super::message::HeartbeatMessage;
-use super::unobserved::{OwnDowntimes, UnobservedPings};
+use super::unobserved::{CoordinatorDowntimes, UnobservedPings};
 use super::{Heartbeats, InFlightPings, IntakeStatus};
 use crate::engine::command::{IncidentMessage, OperatorAction};
 use crate::engine::context::EngineContext;
@@ -73,7 +73,7 @@ pub(crate) struct Owner {
     pub(super) unobserved: UnobservedPings,
     pub(super) reroutes: Reroutes,
     pub(super) dependents: Dependents,
-    downtimes: watch::Sender<Option<OwnDowntimes>>,
+    downtimes: watch::Sender<Option<CoordinatorDowntimes>>,
     effects: Vec<Effect>,
     summaries: Vec<(MonitorId, StatusSummary)>,
     /// Heartbeats whose latest pings are not in the status cache yet.
@@ -82,12 +82,12 @@ pub(crate) struct Owner {
 }
 
 impl Owner {
-    /// Starts without heartbeats. `downtimes` receives the heartbeats to list in the `own_downtime`
+    /// Starts without heartbeats. `downtimes` receives the heartbeats to list in the `coordinator_downtime`
     /// system incident. `bodies_max` limits the total bytes of stored ping bodies.
     pub(crate) fn new(
         context: EngineContext,
         shared: &Heartbeats,
-        downtimes: watch::Sender<Option<OwnDowntimes>>,
+        downtimes: watch::Sender<Option<CoordinatorDowntimes>>,
         bodies_max: u64,
         jumps: JumpDetector,
     ) -> Self {
@@ -337,7 +337,9 @@ impl Owner {
         let notify = entry
             .as_ref()
             .map_or(&[][..], |entry| &entry.state.heartbeat().spec.notify);
-        if let Some(open) = open.filter(|it| outbox_entry.subject == RowSubject::Incident(it.id)) {
+        if let Some(open) =
+            open.filter(|it| outbox_entry.subject == OutboxEntrySubject::Incident(it.id))
+        {
             let routing = out.routing(&self.context, open.project());
             // A heartbeat has no checks, so only its incident's flapping can hold the entry.
             if let Some(held) =
@@ -348,7 +350,7 @@ impl Owner {
         }
         let committed = out.step(&self.context, outbox_entry, open, notify, now);
         if let (Some(entry), Some(committed)) = (entry, committed) {
-            entry.state.complete(committed);
+            entry.state.merge_committed(committed);
         }
     }
 
@@ -359,7 +361,7 @@ impl Owner {
         input: Input<'_>,
         now: Time,
         out: &mut PendingCommit,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let Some(entry) = self.heartbeats.get_mut(&id) else {
             return Ok(());
         };
@@ -396,7 +398,7 @@ impl Owner {
                     self.jumps.split_onset(&mut incident);
                     let notify = &entry.state.heartbeat().spec.notify;
                     let committed = out.transition(&self.context, (id, notify), *incident, now);
-                    entry.state.complete(committed);
+                    entry.state.merge_committed(committed);
                 }
                 Effect::Status { .. } => out.changed(entry.project()),
                 Effect::Unobserved => {
@@ -481,7 +483,7 @@ impl Owner {
         dependencies::publish(&self.context, changed, verified);
     }
 
-    /// Sends changes to the fleet owner, which maintains the `own_downtime` system incident.
+    /// Sends changes to the fleet owner, which maintains the `coordinator_downtime` system incident.
     pub(super) fn report_downtime(&mut self) {
         let heartbeats = &self.heartbeats;
         let name = |id| {

@@ -9,11 +9,11 @@ use vigilmon_runtime::fault;
 use vigilmon_store::StoredPing;
 
 use super::in_flight::InFlightPing;
-use super::message::{PingMessage, PingRefusal, PingRequest};
+use super::message::{PingMessage, PingRejection, PingRequest};
 use super::owner::Owner;
 use crate::engine::pending_commit::PendingCommit;
 
-type PingReply = oneshot::Sender<Result<(), PingRefusal>>;
+type PingReply = oneshot::Sender<Result<(), PingRejection>>;
 
 /// Pings that are stored together, with their reply channels.
 #[derive(Default)]
@@ -73,7 +73,7 @@ impl Owner {
         } = message;
         let id = in_flight.heartbeat();
         let Some(entry) = self.heartbeats.get_mut(&id) else {
-            let _ = done.send(Err(PingRefusal::Gone));
+            let _ = done.send(Err(PingRejection::Gone));
             return;
         };
         // The clock, and with it all tracked times, may have been set back since the ping was read.

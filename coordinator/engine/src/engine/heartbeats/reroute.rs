@@ -13,7 +13,7 @@ impl Owner {
     pub(in crate::engine) fn rebuild_scheduled(&mut self, outbox: &StoredOutbox<'_>, now: Time) {
         for entry in self.heartbeats.values_mut() {
             let routing = self.context.projects.get(entry.project()).routing();
-            let entries = outbox.rows(entry.state.incident());
+            let entries = outbox.entries(entry.state.incident());
             entry.state.rebuild_scheduled(entries, &routing, now);
         }
     }
@@ -38,7 +38,7 @@ impl Owner {
             };
             let (open, notify) = (entry.state.incident(), &entry.state.heartbeat().spec.notify);
             if let Some(committed) = out.reroute(&self.context, &routing, open, notify, now) {
-                entry.state.complete(committed);
+                entry.state.merge_committed(committed);
             }
         }
     }

@@ -17,7 +17,7 @@ use vigilmon_common::heartbeat::{HeartbeatStatus, Signal};
 use vigilmon_common::incident::Resolution;
 use vigilmon_common::outcome::ReasonCode;
 
-use super::PingRefusal;
+use super::PingRejection;
 use crate::engine::testkit::{Fixture, every, secs};
 
 const MILLI: Duration = Duration::from_millis(1);
@@ -159,10 +159,28 @@ async fn the_owner_is_idle_and_stores_nothing_without_heartbeats() {
     let before = fixture.commits().await;
     tokio::time::sleep(secs(3600)).await;
     assert_eq!(fixture.commits().await, before);
-    assert_eq!(fixture.stores.state.load().await.unwrap().alive, None);
+    assert_eq!(
+        fixture
+            .stores
+            .state
+            .load()
+            .await
+            .unwrap()
+            .intake_available_at,
+        None
+    );
     fixture.create("nightly", every(60)).await;
     fixture.pass(secs(1)).await;
-    assert!(fixture.stores.state.load().await.unwrap().alive.is_some());
+    assert!(
+        fixture
+            .stores
+            .state
+            .load()
+            .await
+            .unwrap()
+            .intake_available_at
+            .is_some()
+    );
     fixture.stop().await;
 }
 
@@ -178,7 +196,7 @@ async fn pings_are_rejected_when_the_mailbox_is_full() {
         tokio::select! {
             biased;
             response = &mut ping => {
-                assert_eq!(response, Err(PingRefusal::Overloaded));
+                assert_eq!(response, Err(PingRejection::Overloaded));
                 rejected += 1;
             }
             () = std::future::ready(()) => waiting.push(ping),

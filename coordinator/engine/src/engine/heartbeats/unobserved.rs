@@ -1,5 +1,5 @@
 //! Tracks the heartbeats whose ping may have been lost to coordinator downtime, for the
-//! `own_downtime` system incident.
+//! `coordinator_downtime` system incident.
 //!
 //! After a downtime, a heartbeat is listed when its ping is due. A server can stay at its
 //! connection limit indefinitely, which suppresses alerts. Once that outlasts a short downtime,
@@ -18,10 +18,10 @@ use super::owner::Owner;
 const OVERDUE_SCAN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The listed heartbeats of each project that has any.
-pub(crate) type OwnDowntimes = BTreeMap<ProjectId, OwnDowntime>;
+pub(crate) type CoordinatorDowntimes = BTreeMap<ProjectId, CoordinatorDowntime>;
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct OwnDowntime {
+pub(crate) struct CoordinatorDowntime {
     /// Their names, sorted.
     pub(crate) names: Vec<String>,
     /// The latest downtime that affects any of them.
@@ -85,11 +85,11 @@ impl UnobservedPings {
     pub(super) fn take(
         &mut self,
         name: impl Fn(MonitorId) -> Option<(ProjectId, String)>,
-    ) -> Option<OwnDowntimes> {
+    ) -> Option<CoordinatorDowntimes> {
         if !std::mem::take(&mut self.changed) {
             return None;
         }
-        let mut all = OwnDowntimes::new();
+        let mut all = CoordinatorDowntimes::new();
         for (&id, listed) in &self.listed {
             let Some((project, name)) = name(id) else {
                 continue;

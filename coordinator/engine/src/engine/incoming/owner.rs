@@ -11,7 +11,7 @@ use vigilmon_common::incident::context::monitor_of;
 use vigilmon_common::incident::{ActionKind, Incident, Subject};
 use vigilmon_common::incoming::{Alert, AlertState, Effect, Loss, Losses, Now, Usage, is_unrouted};
 use vigilmon_common::notify::hold::{self, Checks};
-use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 use vigilmon_common::time::Time;
 
 use super::{IncomingError, IncomingMessage};
@@ -137,7 +137,12 @@ impl Owner {
             project.states.retain(|&id, state| {
                 if let Some(Effect::Transition(incident)) = state.tick(&self.context.constants, now)
                 {
-                    state.complete(out.transition(&self.context, (id, &[]), *incident, now.wall));
+                    state.merge_committed(out.transition(
+                        &self.context,
+                        (id, &[]),
+                        *incident,
+                        now.wall,
+                    ));
                 }
                 !state.is_obsolete(now)
             });
@@ -181,7 +186,7 @@ impl Owner {
                     if let Some(state) = state_of(&mut self.projects, project, id)
                         && let Some(changed) = out.receipt(state.incident(), &entry)
                     {
-                        state.complete(changed);
+                        state.merge_committed(changed);
                     }
                 }
             },
@@ -213,7 +218,10 @@ impl Owner {
                 .is_some_and(|id| shared.incidents.get(id).is_some())
         };
         for alert in alerts.iter().filter(|it| !is_own(it)) {
-            let (id, project) = (alert.facts.id, self.projects.entry(project_id).or_default());
+            let (id, project) = (
+                alert.details.id,
+                self.projects.entry(project_id).or_default(),
+            );
             let known = project.states.get(&id);
             if known.is_none_or(|it| it.incident().is_none()) {
                 if !alert.is_firing {
@@ -236,7 +244,7 @@ impl Owner {
             for effect in state.receive(alert, next_id, &self.context.constants, now) {
                 match (effect, state.incident()) {
                     (Effect::Transition(incident), _) => {
-                        state.complete(out.transition(
+                        state.merge_committed(out.transition(
                             &self.context,
                             (id, &[]),
                             *incident,
@@ -280,7 +288,7 @@ impl Owner {
             .and_then(|it| it.firing())
             .filter(|it| it.id == action.incident);
         if let (Some(firing), ActionKind::Resolve { force: false }) = (firing, &action.kind) {
-            let error = CommandError::Refused {
+            let error = CommandError::Rejected {
                 message: format!("the incident for `{}` cannot be resolved: the sender has not resolved the alert", name(firing)),
                 hint: "acknowledge it (`incident ack`), or add --force; the sender's next repeat then pages again".to_owned(),
             };
@@ -292,7 +300,12 @@ impl Owner {
             if let Some(state) = state
                 && let Some(Effect::Transition(incident)) = state.act(by, kind, now)
             {
-                state.complete(out.transition(&self.context, (id, &[]), *incident, now.wall));
+                state.merge_committed(out.transition(
+                    &self.context,
+                    (id, &[]),
+                    *incident,
+                    now.wall,
+                ));
             }
             Ok(())
         });
@@ -308,7 +321,7 @@ impl Owner {
     ) {
         let state = state_of(&mut self.projects, project, id);
         let open = state.as_ref().and_then(|it| it.incident());
-        if let Some(open) = open.filter(|it| entry.subject == RowSubject::Incident(it.id)) {
+        if let Some(open) = open.filter(|it| entry.subject == OutboxEntrySubject::Incident(it.id)) {
             let routing = out.routing(&self.context, project);
             // An alert has no checks, so only a hold can delay the entry.
             if let Some(held) = hold::await_checks(&entry, open, Checks::Failing, &routing, now) {
@@ -317,7 +330,7 @@ impl Owner {
         }
         let committed = out.step(&self.context, entry, open, &[], now);
         if let Some((state, committed)) = state.zip(committed) {
-            state.complete(committed);
+            state.merge_committed(committed);
         }
     }
 
@@ -336,7 +349,7 @@ impl Owner {
                 if let Some(committed) =
                     out.reroute(&self.context, &routing, state.firing(), &[], now.wall)
                 {
-                    state.complete(committed);
+                    state.merge_committed(committed);
                 }
                 project.unrouted.remove(&id);
                 if let Some(name) = state
@@ -380,6 +393,6 @@ fn state_of(
 fn name(incident: &Incident) -> &str {
     match &incident.subject {
         Subject::Monitor(facts) => &facts.name,
-        Subject::System(facts) => &facts.about,
+        Subject::System(facts) => &facts.resource,
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use vigilmon_common::decide::{Effect, Input};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::notify::hold::Checks;
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::time::Time;
 
 use super::{Budget, Owner};
@@ -80,7 +80,7 @@ impl Owner {
                 .passed_at
                 .insert(id, watched.state.passed_at(&watched.monitor));
             if let Some(changed) = out.update_holds(&self.context, watched.state.incident(), now) {
-                watched.state.complete(changed);
+                watched.state.merge_committed(changed);
             }
         }
         for id in std::mem::take(&mut out.dependencies.rechecks) {
@@ -119,7 +119,7 @@ impl Owner {
         if let Some(watched) = self.monitors.get_mut(&id)
             && let Some(changed) = out.receipt(watched.state.incident(), entry)
         {
-            watched.state.complete(changed);
+            watched.state.merge_committed(changed);
         }
     }
 

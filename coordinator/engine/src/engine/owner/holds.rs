@@ -4,7 +4,7 @@ use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::IncidentStatus;
 use vigilmon_common::notify::feedback;
 use vigilmon_common::notify::hold::{self, Checks};
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::time::Time;
 
 use super::MonitorEntry;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use vigilmon_common::decide::{Durable, Effect, Input, Status};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::CompactMonitor;
-use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 use vigilmon_common::notify::warnings;
 use vigilmon_common::time::Time;
 use vigilmon_common::vote::SummaryEntry;
@@ -260,9 +260,10 @@ impl Owner {
             out.step(&self.context, entry, None, &[], now);
             return;
         };
-        let is_warning = matches!(entry.subject, RowSubject::Warning(_));
+        let is_warning = matches!(entry.subject, OutboxEntrySubject::Warning(_));
         let open = watched.state.incident();
-        let is_for_open = open.is_some_and(|open| entry.subject == RowSubject::Incident(open.id));
+        let is_for_open =
+            open.is_some_and(|open| entry.subject == OutboxEntrySubject::Incident(open.id));
         let is_unknown = watched.state.status_summary().status == Status::Unknown;
         let is_current = {
             let project = self.context.projects.get(watched.monitor.project);
@@ -301,7 +302,7 @@ impl Owner {
             &watched.monitor.spec.notify,
             now,
         ) {
-            watched.state.complete(committed);
+            watched.state.merge_committed(committed);
         }
     }
 }

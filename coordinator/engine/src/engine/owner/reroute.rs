@@ -73,7 +73,7 @@ impl Owner {
             watched.state.refresh_incident(now);
             let (open, notify) = (watched.state.incident(), &watched.monitor.spec.notify);
             if let Some(committed) = out.reroute(&self.context, routing, open, notify, now) {
-                watched.state.complete(committed);
+                watched.state.merge_committed(committed);
             }
         }
     }

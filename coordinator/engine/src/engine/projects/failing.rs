@@ -62,7 +62,7 @@ impl FailingChannels {
 pub(crate) fn failing_name(incident: &Incident) -> Option<&str> {
     match &incident.subject {
         Subject::System(facts) if incident.reason.code == ReasonCode::ChannelFailing => {
-            Some(&facts.about)
+            Some(&facts.resource)
         }
         Subject::System(_) | Subject::Monitor(_) => None,
     }

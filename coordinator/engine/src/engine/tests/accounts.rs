@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vigilmon_common::account::{AccountError, Email, Identity, Joiner, MemberRole};
+use vigilmon_common::account::{AccountError, Email, Identity, Invitee, MemberRole};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_common::project::{Plan, ProjectName};
@@ -75,7 +75,7 @@ async fn the_last_admin_stays_unless_a_token_or_an_operator_can_take_over() {
     let link = invite(&fixture.engine, "owner").await.unwrap();
     let joined = fixture
         .engine
-        .accept_invitation(&link, Joiner::Account(owner.clone()));
+        .accept_invitation(&link, Invitee::Account(owner.clone()));
     joined.await.unwrap();
     let removed = fixture
         .engine
@@ -116,7 +116,7 @@ async fn a_rotation_of_an_untrusted_project_adds_a_member_for_one_who_was_remove
     let acme = fixture.engine.in_project("acme").unwrap();
     assert_eq!(acme.routing().expand(&[primary]), members);
     let link = invite(&acme, "leaver").await.unwrap();
-    let joined = acme.accept_invitation(&link, Joiner::Account(email("leaver")));
+    let joined = acme.accept_invitation(&link, Invitee::Account(email("leaver")));
     joined.await.unwrap();
     assert_eq!(acme.routing().expand(&[primary]), members[..1]);
     fixture.stop().await;

@@ -44,7 +44,7 @@ async fn a_link_covers_a_delivery_that_precedes_a_page_of_others() {
     };
     let record = |row| {
         HistoryRecord::Delivery(DeliveryRecord {
-            row,
+            entry_id: row,
             key: row.to_string(),
             channel: link.channel,
             incident: (row == 0).then_some(incident.id),
@@ -55,13 +55,13 @@ async fn a_link_covers_a_delivery_that_precedes_a_page_of_others() {
             } else {
                 link.at
             },
-            took: secs(0),
+            duration: secs(0),
             result: DeliveryResult::Sent,
             detail: String::new(),
             subject: String::new(),
             message: None,
             receiver: None,
-            refusals: Vec::new(),
+            rejected_recipients: Vec::new(),
         })
     };
     let history = &fixture.engine.stores().history;

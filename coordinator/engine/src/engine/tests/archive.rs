@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
-use vigilmon_common::fleet::stages::Stage;
+use vigilmon_common::fleet::stages::ThresholdStatus;
 use vigilmon_common::heartbeat::{HeartbeatDraft, Signal};
 use vigilmon_common::id::{IncidentId, ProjectId};
 use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus};
@@ -18,7 +18,7 @@ use super::*;
 use crate::engine::archive::{RESOLVED_MAX, UNTRUSTED_RESOLVED_MAX, archive};
 use crate::engine::testkit::{CrashPoint, every, request, token_of};
 use crate::engine::uptime::mark;
-use crate::engine::{Handle, IncidentPlace};
+use crate::engine::{Handle, IncidentCursor};
 
 const JOBS: usize = 60;
 
@@ -65,7 +65,7 @@ impl Fixture {
 async fn list(engine: &Handle, filter: &IncidentFilter, page_size: usize) -> Vec<Arc<Incident>> {
     let mut all: Vec<Arc<Incident>> = Vec::new();
     loop {
-        let place = all.last().map(|it| IncidentPlace::of(it));
+        let place = all.last().map(|it| IncidentCursor::of(it));
         let page = engine.find_incidents(filter, place, page_size).await;
         let page = page.unwrap();
         if page.is_empty() {
@@ -203,7 +203,7 @@ async fn lookups_filters_and_actions_find_an_archived_incident() {
     let reported = engine.report_lost_commits(fixture.now(), Some(&before));
     reported.await.unwrap();
     assert!(engine.incident(first.id).is_err());
-    let entries = fixture.stores.state.rows().await.unwrap();
+    let entries = fixture.stores.state.outbox().await.unwrap();
     assert!(entries.iter().any(|entry| entry.body.contains(&text)));
     fixture.stop().await;
 }
@@ -266,9 +266,9 @@ async fn system_incidents_and_the_latest_of_an_ancestor_stay_until_they_are_old(
     let fixture = Fixture::start().await;
     let engine = &fixture.engine;
     for level in [Level::Low("low".to_owned()), Level::Sufficient] {
-        let stage = Stage {
+        let stage = ThresholdStatus {
             code: ReasonCode::StoreFailing,
-            about: "disk".to_owned(),
+            resource: "disk".to_owned(),
             level,
         };
         engine.set_stage(stage).await.unwrap();
@@ -298,7 +298,7 @@ async fn a_comment_on_a_resolved_incident_changes_only_its_timeline() {
     fixture.channel("ops").await;
     let (_, resolved) = resolve_one(&fixture, "job").await;
     let engine = &fixture.engine;
-    let entries = async || fixture.stores.state.rows().await.unwrap().len();
+    let entries = async || fixture.stores.state.outbox().await.unwrap().len();
     let before = (engine.context.events.now(), entries().await);
     let commented = engine.comment(by(), resolved.id, "note".to_owned()).await;
     let mut commented = commented.unwrap();

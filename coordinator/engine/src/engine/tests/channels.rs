@@ -7,7 +7,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelOptions};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::report::{Frequency, ReportSettings, ReportUpdate};
-use vigilmon_common::storage::outage::Outage;
+use vigilmon_common::storage::outage::StoreOutage;
 
 use super::*;
 use crate::engine::start::stored_routing;
@@ -29,7 +29,7 @@ async fn a_system_incident_that_reached_no_channel_goes_to_the_first_new_one() {
     let fixture = Fixture::start().await;
     let broken = fixture.channel("broken").await;
     report(&fixture, &broken, true).await;
-    assert!(fixture.rows().is_empty());
+    assert!(fixture.outbox().is_empty());
     let first = fixture.channel("first").await;
     fixture.dispatch_due().await;
     let fixture = fixture.restart(secs(1)).await;
@@ -52,7 +52,7 @@ async fn an_acknowledged_system_incident_gains_no_channel() {
     acknowledged.await.unwrap();
     fixture.channel("first").await;
     fixture.dispatch_due().await;
-    assert!(fixture.rows().is_empty());
+    assert!(fixture.outbox().is_empty());
     fixture.stop().await;
 }
 
@@ -157,7 +157,7 @@ async fn a_report_only_channel_opens_an_incident_only_once_it_receives_alerts() 
 
 /// Abandons the last notification that was queued for a channel.
 async fn abandon(fixture: &Fixture, channel: &Channel) {
-    let mut entries = fixture.rows().into_iter();
+    let mut entries = fixture.outbox().into_iter();
     let last = entries.rfind(|entry| entry.channel == channel.id && !entry.is_waiting());
     fixture.engine.undelivered(&last.unwrap()).await;
     fixture.dispatch_due().await;
@@ -197,7 +197,7 @@ async fn an_abandoned_opening_is_sent_again_once_after_an_edit_or_a_start() {
         fixture.dispatch_due().await;
         assert_eq!(fixture.queued_for(&ops), ["incident.opened"; 3]);
     }
-    let entries = fixture.rows();
+    let entries = fixture.outbox();
     let keys: BTreeSet<_> = entries.iter().map(|entry| &entry.key).collect();
     let ids: BTreeSet<_> = entries.iter().map(|entry| entry.id).collect();
     assert_eq!(keys.len(), ids.len());
@@ -276,7 +276,7 @@ async fn the_repeated_opening_of_a_monitor_adds_no_reminder() {
 async fn leaders_and_standbys_use_one_idempotency_key_for_a_store_outage() {
     let first = Fixture::start().await;
     first.channel("ops").await;
-    let outage = Outage::new(1, first.now());
+    let outage = StoreOutage::new(1, first.now());
     let key = |routing: &Routing| outage.open("", routing, outage.since).1.remove(0).key;
     let expected = key(&first.engine.outage_routing());
 

@@ -131,7 +131,7 @@ async fn dependents_that_fail_first_share_one_round_and_cannot_exhaust_its_budge
     assert_eq!(network.sent(), ["ops: router opened"]);
     let router = network.fixture.engine.monitor("router").unwrap().id;
     assert_eq!(network.requested[&router], 1 + 3);
-    let entries = network.fixture.rows();
+    let entries = network.fixture.outbox();
     assert!(
         entries
             .iter()

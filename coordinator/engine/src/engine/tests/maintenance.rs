@@ -79,7 +79,13 @@ async fn an_outage_that_outlasts_its_window_begins_at_the_end_of_the_window() {
     fixture.ping(job, Signal::Fail).await;
     fixture.settle().await;
     observe(&fixture, 3).await;
-    let status = || fixture.engine.project.standing(&[job], fixture.now())[0].unwrap();
+    let status = || {
+        fixture
+            .engine
+            .project
+            .public_statuses(&[job], fixture.now())[0]
+            .unwrap()
+    };
     let shown = || {
         fixture
             .engine

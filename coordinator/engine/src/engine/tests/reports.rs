@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use vigilmon_common::heartbeat::{HeartbeatDraft, Signal};
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelOptions};
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::report::{EVENT, Frequency, ReportSettings, ReportUpdate};
 
 use super::*;
-use crate::engine::reports::{Basis, send_due};
+use crate::engine::reports::{ReportInputs, send_due};
 use crate::engine::testkit::every;
 
 const DAY: Duration = secs(86_400);
@@ -36,7 +36,7 @@ async fn set_report(fixture: &Fixture, name: &str) -> Channel {
 /// Creates the due reports, and returns all so far.
 async fn reports(fixture: &Fixture) -> Vec<OutboxEntry> {
     assert!(send_due(&fixture.engine).await);
-    let mut entries = fixture.rows();
+    let mut entries = fixture.outbox();
     entries.retain(|it| it.event == EVENT);
     entries
 }
@@ -97,7 +97,7 @@ async fn a_report_has_only_the_monitors_of_the_current_labels() {
     let channel = fixture.channel("mail").await;
     assert!(fixture.engine.test_report(by(), "mail").await.is_err());
     set_report(&fixture, "bank").await;
-    let stale = Basis::read(&fixture.engine.directory.read(), channel.id).unwrap();
+    let stale = ReportInputs::read(&fixture.engine.directory.read(), channel.id).unwrap();
     set_report(&fixture, "acme").await;
     let period = stale.schedule().latest_due(fixture.now() + DAY);
     let report = Some((period, "vault".to_owned()));
@@ -138,7 +138,7 @@ async fn a_report_lists_what_is_still_down_after_a_forced_resolution() {
     let backup = fixture.create("backup", heartbeat).await;
     fixture.channel("mail").await;
     let channel = set_report(fixture, "acme").await;
-    let basis = Basis::read(&fixture.engine.directory.read(), channel.id).unwrap();
+    let basis = ReportInputs::read(&fixture.engine.directory.read(), channel.id).unwrap();
     let listed_next_day = async |outcome: Outcome| {
         // The engine's own task may create the report as soon as it is due, so the results come first.
         let due = basis.schedule().next_due(fixture.now());

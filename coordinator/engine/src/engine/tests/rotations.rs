@@ -104,7 +104,7 @@ async fn a_handoff_notifies_the_incoming_member_once_also_after_downtime() {
     for member in &members {
         assert_eq!(fixture.queued_for(member), [OPENED, RESOLVED]);
     }
-    assert!(fixture.rows().iter().all(|it| it.channel != primary));
+    assert!(fixture.outbox().iter().all(|it| it.channel != primary));
     fixture.stop().await;
 }
 
@@ -170,7 +170,7 @@ async fn a_disabled_member_is_replaced_immediately_and_a_test_follows() {
     let fixture = Fixture::start().await;
     let (_, members) = team(&fixture, &[]).await;
     let key = fixture.engine.test_channel(by(), "primary").await.unwrap();
-    assert_eq!(fixture.rows()[0].key, key);
+    assert_eq!(fixture.outbox()[0].key, key);
     assert_eq!(counts(&fixture, &members).await, [1, 0, 0]);
     fail_job(&fixture).await;
     fixture
@@ -371,7 +371,7 @@ async fn references_that_became_invalid_are_rejected_by_the_owner() {
     ];
     for result in refused {
         assert!(
-            matches!(result, Err(CommandError::Refused { .. })),
+            matches!(result, Err(CommandError::Rejected { .. })),
             "{result:?}"
         );
     }

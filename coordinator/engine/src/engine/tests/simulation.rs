@@ -124,7 +124,10 @@ async fn an_unchanged_policy_reproduces_the_incidents_of_random_outages() {
         }
         let fixture = &checker.world.fixture;
         let history = &fixture.stores.history;
-        history.seal(history.last(), fixture.now()).await.unwrap();
+        history
+            .compact_results(history.last(), fixture.now())
+            .await
+            .unwrap();
         incidents += checker.assert_reproduced(&format!("seed {seed}")).await;
     }
     assert!(incidents > 50, "only {incidents} incidents");

@@ -91,7 +91,7 @@ async fn an_email_that_was_deferred_while_the_clock_was_ahead_is_retried() {
     };
     fixture.clock.step(ahead);
     let (email, deferred) = (next().await.unwrap(), Outcome::Deferred);
-    let result = EmailResult::Answered(deferred, String::new());
+    let result = EmailResult::Responded(deferred, String::new());
     engine.finish_subscriber_email(email, result).await;
     assert!(next().await.is_none());
     fixture.clock.step(-ahead);

@@ -2,7 +2,7 @@
 
 use vigilmon_common::heartbeat::Signal;
 use vigilmon_common::status_page::PublicStatus;
-use vigilmon_common::uptime::{Mark, Marked, Span, Uptime, next_mark};
+use vigilmon_common::uptime::{MarkState, Span, Uptime, UptimeMark, next_mark};
 use vigilmon_store::DataDir;
 
 use super::*;
@@ -166,11 +166,11 @@ async fn a_restart_keeps_an_outage_that_followed_a_mark_without_votes() {
 async fn a_graceful_restart_stores_no_unevaluated_periods() {
     for returning_agents in [3, 2] {
         let marks = marks_after_a_graceful_restart(returning_agents).await;
-        assert_eq!(marks, [Marked::Running], "{returning_agents} agents");
+        assert_eq!(marks, [MarkState::Running], "{returning_agents} agents");
     }
 }
 
-async fn marks_after_a_graceful_restart(returning_agents: usize) -> Vec<Marked> {
+async fn marks_after_a_graceful_restart(returning_agents: usize) -> Vec<MarkState> {
     let mut world = World::start(MonitorDraft::default()).await;
     world.observe(secs(60), &[UP, UP, UP]).await;
     let (engine, session) = (&world.fixture.engine, SessionId::from_bytes([1; 16]));
@@ -190,10 +190,10 @@ async fn marks_after_a_graceful_restart(returning_agents: usize) -> Vec<Marked> 
     tokio::time::sleep(secs(2)).await;
 
     let mut marks = world.fixture.stores.history.marks(restarted).await.unwrap();
-    marks.retain(|mark| *mark != Mark::clock_reading(mark.from));
+    marks.retain(|mark| *mark != UptimeMark::clock_reading(mark.from));
     marks.retain(|mark| mark.to.is_none_or(|to| to > restarted));
     world.fixture.stop().await;
-    marks.iter().map(|mark| mark.what).collect()
+    marks.iter().map(|mark| mark.state).collect()
 }
 
 #[tokio::test]
@@ -235,7 +235,7 @@ async fn the_commit_that_creates_a_monitor_is_not_observed_time() {
     let views = engine.views(Some(&[id])).await.unwrap();
     assert_eq!(views[&id].status, Status::Unknown);
     world.fixture.clock.advance(secs(1));
-    let [uptime, ..] = engine.uptime_lately(&[id])[&id];
+    let [uptime, ..] = engine.recent_uptimes(&[id])[&id];
     assert!(uptime.span.length() >= secs(4), "{uptime:?}");
     assert_eq!(uptime.observed, Duration::ZERO);
     world.fixture.stop().await;
@@ -268,7 +268,7 @@ async fn paused_time_is_not_observed_time() {
         "observed time is counted from the last mark"
     );
     assert_eq!(uptime.uptime().unwrap().to_string(), "100%");
-    let recent = world.fixture.engine.uptime_lately(&[world.monitor]);
+    let recent = world.fixture.engine.recent_uptimes(&[world.monitor]);
     assert_eq!(recent[&world.monitor], [uptime; 4]);
     world.fixture.stop().await;
 }
@@ -282,7 +282,7 @@ async fn an_outage_is_known_before_its_monitor_is_shown_as_down() {
     let is_down = move || {
         let status = engine
             .project
-            .standing(&[monitor], engine.context.clock.now())[0];
+            .public_statuses(&[monitor], engine.context.clock.now())[0];
         status.is_some_and(|one| one.status == PublicStatus::Down)
     };
     let (engine, is_shown) = (world.fixture.engine.clone(), is_down.clone());

@@ -11,8 +11,8 @@ use vigilmon_common::cluster::handover::{CONNECTION_TEST_TIMEOUT, Endpoint, Endp
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::message::Message;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::notify::service::Outgoing;
 use vigilmon_common::time::Time;
 
@@ -80,7 +80,7 @@ impl Senders {
 
     async fn connect(&self, endpoint: &Endpoint) -> Option<TcpStream> {
         match endpoint {
-            Endpoint::Http(origin) => self.poster.connect(&origin.parse().ok()?).await,
+            Endpoint::Http(origin) => self.client.connect(&origin.parse().ok()?).await,
             Endpoint::Smtp => TcpStream::connect(&self.mailer.as_ref()?.server).await.ok(),
         }
     }

@@ -4,7 +4,7 @@ use askama::Template;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::message::report::{Row, email_text, percent, rows};
 use vigilmon_common::notify::message::{Marker, Message};
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::outbox::OutboxEntry;
 use vigilmon_common::report::{EVENT, Summary};
 
 #[derive(Template)]

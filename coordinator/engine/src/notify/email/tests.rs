@@ -32,7 +32,7 @@ async fn an_email_uses_the_title_as_subject_and_the_key_as_message_id() {
     let relay = Relay::start().await;
     let attempted = send(&relay).await;
     assert_eq!(
-        attempted.answer,
+        attempted.outcome,
         DeliveryOutcome::Delivered,
         "{}",
         attempted.detail
@@ -83,8 +83,8 @@ async fn the_smtp_reply_determines_whether_to_retry() {
         ("450 greylisted", FailureKind::ServerError),
         ("550 no such mailbox", FailureKind::Permanent),
         ("550 5.4.5 Daily limit exceeded", FailureKind::Rejected),
-        ("530 authentication required", FailureKind::Doubtful),
-        ("504 Helo command rejected", FailureKind::Doubtful),
+        ("530 authentication required", FailureKind::ConfigError),
+        ("504 Helo command rejected", FailureKind::ConfigError),
         (
             "450 <heloise@example.com>: greylisted",
             FailureKind::ServerError,
@@ -95,12 +95,12 @@ async fn the_smtp_reply_determines_whether_to_retry() {
         relay.reject_next(line);
         let DeliveryOutcome::ByReceiver {
             reached: false,
-            refusals,
-        } = send(&relay).await.answer
+            rejected_recipients,
+        } = send(&relay).await.outcome
         else {
             panic!("expected a rejection for {line}");
         };
-        for Refusal { failure, .. } in refusals {
+        for RejectedRecipient { failure, .. } in rejected_recipients {
             assert_eq!(failure.kind, kind, "{line}: {}", failure.text);
             assert!(failure.text.starts_with(line), "{}", failure.text);
         }
@@ -114,14 +114,14 @@ async fn a_rejected_recipient_does_not_block_the_others() {
     let sent = send(&relay).await;
     let DeliveryOutcome::ByReceiver {
         reached: true,
-        refusals,
-    } = &sent.answer
+        rejected_recipients,
+    } = &sent.outcome
     else {
         panic!("{sent:?}");
     };
-    assert_eq!(refusals.len(), 1);
-    assert_eq!(refusals[0].receiver, "ops@example.com");
-    assert!(refusals[0].is_final());
+    assert_eq!(rejected_recipients.len(), 1);
+    assert_eq!(rejected_recipients[0].receiver, "ops@example.com");
+    assert!(rejected_recipients[0].is_final());
     let detail =
         "accepted for 1 of 2 recipients; rejected for ops@example.com: 550 5.1.1 User unknown";
     assert_eq!(sent.detail, detail);
@@ -138,7 +138,7 @@ async fn recipients_rejected_for_different_reasons_are_all_listed() {
     let text = "ops@example.com: 550 no such mailbox; on-call@example.com: 452 mailbox full";
     assert_eq!(sent.detail, text);
     assert!(matches!(
-        sent.answer,
+        sent.outcome,
         DeliveryOutcome::ByReceiver { reached: false, .. }
     ));
     assert!(relay.received().is_empty());
@@ -157,13 +157,13 @@ async fn a_single_recipient_entry_goes_only_to_that_recipient_unless_removed() {
     let sent = mailer
         .send(&to, std::slice::from_ref(&entry), &message)
         .await;
-    assert_eq!(sent.answer, DeliveryOutcome::Delivered, "{}", sent.detail);
+    assert_eq!(sent.outcome, DeliveryOutcome::Delivered, "{}", sent.detail);
     assert_eq!(relay.received()[0].to, ["RCPT TO:<A@Example.com>"]);
     let sent = mailer
         .send(&to[1..], std::slice::from_ref(&entry), &message)
         .await;
     assert!(
-        matches!(sent.answer, DeliveryOutcome::Withheld(_)),
+        matches!(sent.outcome, DeliveryOutcome::Withheld(_)),
         "{sent:?}"
     );
     entry.recipients.only = None;
@@ -176,7 +176,7 @@ async fn a_single_recipient_entry_goes_only_to_that_recipient_unless_removed() {
         .send(&to[..1], std::slice::from_ref(&entry), &message)
         .await;
     assert!(
-        matches!(sent.answer, DeliveryOutcome::Withheld(_)),
+        matches!(sent.outcome, DeliveryOutcome::Withheld(_)),
         "{sent:?}"
     );
 }
@@ -199,7 +199,7 @@ async fn an_smtp_server_that_refuses_connections_is_unreachable() {
             &message,
         )
         .await;
-    let DeliveryOutcome::Failed(failure) = sent.answer else {
+    let DeliveryOutcome::Failed(failure) = sent.outcome else {
         panic!("expected the delivery to fail");
     };
     assert_eq!(failure.kind, FailureKind::Unreachable, "{}", failure.text);
@@ -223,7 +223,7 @@ async fn plaintext_is_used_only_if_configured() {
         )
         .await;
     assert!(
-        matches!(sent.answer, DeliveryOutcome::Failed(_)),
+        matches!(sent.outcome, DeliveryOutcome::Failed(_)),
         "{sent:?}"
     );
     assert!(relay.received().is_empty());

@@ -73,7 +73,7 @@ pub(super) fn connect_timeout(limit: Duration) -> Failure {
 /// The name may resolve to another address soon, or the operator may allow the address.
 pub(super) fn denied_failure(denied: &Denied) -> Failure {
     Failure::new(
-        FailureKind::Doubtful,
+        FailureKind::ConfigError,
         format!("address not allowed: {denied}"),
     )
 }

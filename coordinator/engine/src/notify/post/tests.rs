@@ -4,24 +4,24 @@ use crate::notify::testkit::{Planned, Receiver, now};
 mod certificates;
 mod services;
 
-fn poster(policy: AddressPolicy) -> Poster {
+fn client(policy: AddressPolicy) -> NotificationClient {
     vigilmon_runtime::tls::install_provider();
-    Poster::new(Arc::new(policy)).unwrap()
+    NotificationClient::new(Arc::new(policy)).unwrap()
 }
 
-async fn send_by(poster: &Poster, url: &str) -> Attempted {
-    let outcome = |reply: &Reply| reply.answer("");
-    poster
+async fn send_by(client: &NotificationClient, url: &str) -> Attempted {
+    let outcome = |reply: &Reply| reply.outcome("");
+    client
         .post(url, HeaderMap::new(), "{}".to_owned(), now(), outcome)
         .await
 }
 
 async fn send(url: &str) -> Attempted {
-    send_by(&poster(AddressPolicy::local()), url).await
+    send_by(&client(AddressPolicy::local()), url).await
 }
 
 fn failure(attempted: Attempted) -> Failure {
-    match attempted.answer {
+    match attempted.outcome {
         DeliveryOutcome::Failed(failure) => failure,
         DeliveryOutcome::Delivered
         | DeliveryOutcome::ByReceiver { .. }
@@ -78,7 +78,7 @@ async fn an_endless_response_is_truncated() {
 async fn denied_addresses_are_blocked_by_ip_and_by_hostname() {
     let receiver = Receiver::start().await;
     let port = receiver.address.port();
-    let strict = poster(AddressPolicy::new(Vec::new()));
+    let strict = client(AddressPolicy::new(Vec::new()));
     for host in ["127.0.0.1", "localhost", "[::ffff:127.0.0.1]", "2130706433"] {
         let url = format!("http://{host}:{port}/");
         let error = failure(send_by(&strict, &url).await);
@@ -87,7 +87,7 @@ async fn denied_addresses_are_blocked_by_ip_and_by_hostname() {
             "{host}: {}",
             error.text
         );
-        assert_eq!(error.kind, FailureKind::Doubtful);
+        assert_eq!(error.kind, FailureKind::ConfigError);
     }
     assert!(receiver.received().is_empty());
 }

@@ -25,7 +25,7 @@ use vigilmon_common::proxy::{Proxy, TunnelFault};
 use vigilmon_runtime::proxy::tunnel;
 
 use super::failure::{connect_timeout, denied_failure, of_request};
-use super::{Poster, REQUEST_TIMEOUT, USER_AGENT, public};
+use super::{NotificationClient, REQUEST_TIMEOUT, USER_AGENT, public};
 
 /// Limit for the local lookup if the proxy resolves hostnames: such networks often drop DNS queries.
 const OPTIONAL_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -36,7 +36,7 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 type Connection = JoinSet<hyper::Result<()>>;
 type BoxError = Box<dyn Error + Send + Sync>;
 
-impl Poster {
+impl NotificationClient {
     pub(super) async fn send_through(
         &self,
         proxy: &Proxy,

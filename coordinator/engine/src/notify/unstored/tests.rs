@@ -3,7 +3,7 @@ use vigilmon_common::id::RouteId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{ChannelKind, Route};
 use vigilmon_common::redact::Secret;
-use vigilmon_common::storage::outage::{Outage, resolve_unstored};
+use vigilmon_common::storage::outage::{StoreOutage, resolve_unstored};
 use vigilmon_runtime::clock::SystemClock;
 
 use super::*;
@@ -63,7 +63,9 @@ impl Fixture {
     }
 
     fn entries(&self) -> Vec<OutboxEntry> {
-        Outage::new(1, now()).open("down", &self.routing, now()).1
+        StoreOutage::new(1, now())
+            .open("down", &self.routing, now())
+            .1
     }
 
     async fn send(&self, limit: Duration) {
@@ -180,7 +182,7 @@ async fn a_fallback_receives_one_alert_and_one_resolution_however_it_is_selected
         fixture.send(LIMIT).await;
         assert_eq!(fixture.copies().len(), 1);
 
-        let (incident, _) = Outage::new(1, now()).open("down", &fixture.routing, now());
+        let (incident, _) = StoreOutage::new(1, now()).open("down", &fixture.routing, now());
         let resolutions = resolve_unstored(incident, &fixture.routing, now());
         let to = resolutions.iter().map(|it| (it.channel, it.fallback));
         assert!(to.eq([1, 2, FALLBACK].map(|n| (channel_id(n), None))));

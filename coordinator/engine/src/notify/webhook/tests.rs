@@ -24,10 +24,10 @@ fn the_signature_matches_the_reference_vector() {
 async fn the_receiver_can_verify_the_signature() {
     let receiver = Receiver::start().await;
     vigilmon_runtime::tls::install_provider();
-    let poster = Poster::new(Arc::new(AddressPolicy::local())).unwrap();
+    let client = NotificationClient::new(Arc::new(AddressPolicy::local())).unwrap();
     let url = receiver.url();
     let attempted = send(
-        &poster,
+        &client,
         &url,
         SECRET,
         "msg_1",
@@ -52,7 +52,7 @@ async fn the_receiver_can_verify_the_signature() {
 async fn only_the_known_chat_services_can_reject_with_status_200() {
     let receiver = Receiver::start().await;
     vigilmon_runtime::tls::install_provider();
-    let poster = Poster::new(Arc::new(AddressPolicy::local())).unwrap();
+    let client = NotificationClient::new(Arc::new(AddressPolicy::local())).unwrap();
     let detail = async |path: &str, response: &str| {
         receiver.plan([Planned {
             body: response.into(),
@@ -60,7 +60,7 @@ async fn only_the_known_chat_services_can_reject_with_status_200() {
         }]);
         let url = receiver.url().replace("/hook?key=hidden", path);
         let attempted = send(
-            &poster,
+            &client,
             &url,
             SECRET,
             "msg_1",
@@ -116,9 +116,9 @@ async fn only_the_known_chat_services_can_reject_with_status_200() {
 async fn a_malformed_secret_sends_nothing() {
     let receiver = Receiver::start().await;
     vigilmon_runtime::tls::install_provider();
-    let poster = Poster::new(Arc::new(AddressPolicy::local())).unwrap();
+    let client = NotificationClient::new(Arc::new(AddressPolicy::local())).unwrap();
     let attempted = send(
-        &poster,
+        &client,
         &receiver.url(),
         "whsec_!",
         "msg_1",

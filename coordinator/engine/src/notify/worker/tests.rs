@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::id::Epoch;
 use vigilmon_common::notify::channel::ChannelKind;
-use vigilmon_common::notify::row::RowState;
+use vigilmon_common::notify::outbox::OutboxEntryState;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_store as store;
-use vigilmon_store::{Change, DeliveryPlace, DeliveryResult, Stores};
+use vigilmon_store::{Change, DeliveryCursor, DeliveryResult, Stores};
 
 use super::*;
 use crate::demo::inbox::Inbox;
@@ -30,7 +30,7 @@ impl Channels for FakeChannels {
         self.channels.lock().unwrap().get(&id).cloned()
     }
 
-    fn next_row(&self) -> u64 {
+    fn next_outbox_id(&self) -> u64 {
         1_000 + self.next.fetch_add(1, Ordering::Relaxed)
     }
 
@@ -129,7 +129,7 @@ impl Fixture {
     /// Waits for the outbox to drain and returns the channel's delivery log, oldest first.
     async fn log(&self, channel: u8) -> Vec<DeliveryRecord> {
         loop {
-            let entries = self.stores.state.load().await.unwrap().rows;
+            let entries = self.stores.state.load().await.unwrap().outbox;
             if entries.is_empty() {
                 break;
             }
@@ -137,9 +137,9 @@ impl Fixture {
         }
         self.stores.settle().await.unwrap();
         let history = &self.stores.history;
-        let records = history.deliveries(channel_id(channel), DeliveryPlace::END, 100);
+        let records = history.deliveries(channel_id(channel), DeliveryCursor::END, 100);
         let mut records = records.await.unwrap();
-        records.sort_by_key(|record| (record.at, record.row));
+        records.sort_by_key(|record| (record.at, record.entry_id));
         records
     }
 
@@ -149,7 +149,7 @@ impl Fixture {
 }
 
 async fn put(stores: &Stores, entries: &[OutboxEntry]) {
-    let put = |entry: &OutboxEntry| Change::PutRow(Box::new(entry.clone()));
+    let put = |entry: &OutboxEntry| Change::PutOutboxEntry(Box::new(entry.clone()));
     stores
         .state
         .commit(entries.iter().map(put).collect())
@@ -353,13 +353,13 @@ async fn an_undecryptable_secret_leaves_the_entry_pending() {
     }
     let bench = Fixture::start(vec![channel], vec![test_entry(1, 1)]).await;
     let stored = loop {
-        let entries = bench.stores.state.load().await.unwrap().rows;
+        let entries = bench.stores.state.load().await.unwrap().outbox;
         if entries[&1].attempts >= 1 {
             break entries[&1].clone();
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     };
-    assert_eq!(stored.state, RowState::Pending);
+    assert_eq!(stored.state, OutboxEntryState::Pending);
     assert!(
         stored.last_error.contains("a different key"),
         "{}",
@@ -396,7 +396,7 @@ async fn pending_entries_are_listed_earliest_first() {
     })
     .await;
     let waiting = bench.sender.waiting(channel_id(1)).await.unwrap();
-    let shown: Vec<_> = waiting.iter().map(|w| (w.row.id, w.in_flight)).collect();
+    let shown: Vec<_> = waiting.iter().map(|w| (w.entry.id, w.in_flight)).collect();
     assert_eq!(shown, [(1, true), (2, false)]);
     assert!(waiting[0].subject.starts_with("DOWN: "), "{waiting:?}");
     assert!(
@@ -427,7 +427,7 @@ async fn the_final_record_contains_the_data_for_a_resend() {
     let log = bench.log(1).await;
     let kept = |id: u64| {
         log.iter()
-            .filter(move |r| r.row == id)
+            .filter(move |r| r.entry_id == id)
             .map(|r| r.message.clone())
     };
     let first: Vec<_> = kept(1).collect();
@@ -467,7 +467,7 @@ async fn a_worker_with_an_expired_lease_leaves_entries_to_the_next_leader() {
     let mut bench = Fixture::start(vec![channel], Vec::new()).await;
     bench.stop().await;
     put(&bench.stores, &[test_entry(1, 1)]).await;
-    let long_ago = vigilmon_common::cluster::Moment {
+    let long_ago = vigilmon_common::cluster::ClockReading {
         wall: Time::EPOCH,
         monotonic: Duration::ZERO,
     };
@@ -480,7 +480,7 @@ async fn a_worker_with_an_expired_lease_leaves_entries_to_the_next_leader() {
     // Far longer than sending takes.
     tokio::time::sleep(Duration::from_millis(500)).await;
     bench.stop().await;
-    assert_eq!(bench.stores.state.load().await.unwrap().rows.len(), 1);
+    assert_eq!(bench.stores.state.load().await.unwrap().outbox.len(), 1);
     bench.run();
     assert_eq!(results(&bench.log(1).await), [DeliveryResult::Sent]);
 }

@@ -38,11 +38,11 @@ async fn the_first_failing_result_makes_the_other_regions_check_now() {
         panic!("expected a known assignment")
     };
     let mut failed = failing_agent.result(monitor, down());
-    failed.meaning = assignment.meaning;
+    failed.check_hash = assignment.check_hash;
     failing_agent.results(1, vec![failed]).await;
     let target = other
         .until(|message| match message {
-            CoordinatorMessage::CheckNow(request) => Some(request.what),
+            CoordinatorMessage::CheckNow(request) => Some(request.target),
             _ => None,
         })
         .await;
@@ -108,7 +108,7 @@ async fn a_backfill_is_stored_and_acked_and_changes_no_vote() {
         panic!("expected a known assignment")
     };
     let mut failed = agent.result(monitor, down());
-    failed.meaning = assignment.meaning;
+    failed.check_hash = assignment.check_hash;
     assert_eq!(backfill(&mut agent, &welcome, vec![failed]).await.seq, 1);
     assert_eq!(fixture.stored(monitor).await, 1);
     let view = fixture.engine.view(monitor).await.unwrap();

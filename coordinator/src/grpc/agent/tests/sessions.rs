@@ -27,7 +27,7 @@ async fn the_first_message_must_be_hello() {
     let fixture = Fixture::build().await;
     let (_, token) = fixture.token("us-east").await;
     let mut agent = fixture.dial(&token).await.unwrap();
-    agent.send(&AgentMessage::AskSnapshot).await;
+    agent.send(&AgentMessage::RequestSnapshot).await;
     assert_eq!(agent.rejection().await.code(), Code::InvalidArgument);
 }
 

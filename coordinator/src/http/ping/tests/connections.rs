@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use vigilmon_common::heartbeat::{HeartbeatDraft, HeartbeatStatus};
-use vigilmon_runtime::clock::by_timers;
+use vigilmon_runtime::clock::tokio_now;
 
 use crate::http::testkit::{CONNECTION_LIMIT, Fixture, TEST_TIMEOUT, TestResponse};
 
@@ -117,7 +117,7 @@ async fn a_ping_delayed_by_the_connection_limit_is_not_missed() {
         idle.push(TcpStream::connect(fixture.address).await.unwrap());
         tokio::task::yield_now().await;
     }
-    let since = by_timers();
+    let since = tokio_now();
     let queued = fixture.request("GET", &path);
     let full = async {
         let status = async || {

@@ -103,9 +103,9 @@ impl Fixture {
         keys
     }
 
-    fn made_at(&self, name: &str) -> Time {
+    fn created_at(&self, name: &str) -> Time {
         let (key, _) = secret::load(&self.path(secret::FILE)).unwrap();
-        backup::read(&self.path(name), &key).unwrap().made_at
+        backup::read(&self.path(name), &key).unwrap().created_at
     }
 }
 
@@ -140,7 +140,7 @@ async fn a_small_disk_keeps_the_file_just_written_and_the_newest_other_daily_fil
     let mut backups = fixture.restart(LITTLE).await;
     Arc::get_mut(&mut backups).unwrap().measure = small_disk::<5000>;
     assert_eq!(fixture.daily(&backups, Duration::ZERO).await, None);
-    assert_eq!(fixture.made_at("monday.backup"), fixture.clock.now());
+    assert_eq!(fixture.created_at("monday.backup"), fixture.clock.now());
     assert_eq!(
         Vec::from_iter(fixture.files().into_keys()),
         [
@@ -164,7 +164,7 @@ async fn a_large_backup_is_written_before_an_upgrade() {
         .write_before_upgrade(&fixture.stores, FORMAT - 1, true)
         .await;
     assert_eq!(backups.status().upgrade_failure.map(|it| it.cause), None);
-    assert_eq!(fixture.made_at(UPGRADE), fixture.clock.now());
+    assert_eq!(fixture.created_at(UPGRADE), fixture.clock.now());
 }
 
 #[tokio::test]
@@ -186,9 +186,9 @@ async fn a_year_with_upgrades_leaves_nine_private_backups_and_the_keys() {
         backups.status().newest,
         Some((now, fixture.path("monday.backup")))
     );
-    assert_eq!(fixture.made_at("tuesday.backup"), now - DAY * 6);
+    assert_eq!(fixture.created_at("tuesday.backup"), now - DAY * 6);
     assert_eq!(
-        [PREVIOUS_UPGRADE, UPGRADE].map(|it| fixture.made_at(it)),
+        [PREVIOUS_UPGRADE, UPGRADE].map(|it| fixture.created_at(it)),
         upgrades[2..]
     );
     let files = fixture.files();
@@ -213,8 +213,8 @@ async fn a_backup_omits_the_delivery_log_and_the_summaries() {
     ];
     history.record(records).await.unwrap();
     let group = history.append(&[samples::up(1, 1, DAY_START)]).await;
-    history.seal(group.unwrap(), now).await.unwrap();
-    while history.summarise(now).await.unwrap() {}
+    history.compact_results(group.unwrap(), now).await.unwrap();
+    while history.summarize(now).await.unwrap() {}
     fixture.daily(&fixture.restart(LITTLE).await, DAY).await;
 
     let (into, epoch) = (tempfile::tempdir().unwrap(), Epoch::from_bytes([2; 16]));
@@ -243,7 +243,7 @@ async fn a_file_is_replaced_unless_it_is_an_intact_backup_of_today() {
     for (after, is_replaced) in [(Duration::ZERO, true), (hour, false), (DAY * 7 * 200, true)] {
         fixture.daily(&fixture.restart(LITTLE).await, after).await;
         assert_eq!(
-            fixture.made_at("monday.backup") == fixture.clock.now(),
+            fixture.created_at("monday.backup") == fixture.clock.now(),
             is_replaced
         );
     }
@@ -252,10 +252,13 @@ async fn a_file_is_replaced_unless_it_is_an_intact_backup_of_today() {
     let backups = fixture.restart(LITTLE).await;
     fixture.daily(&backups, hour).await;
     fixture.daily(&backups, hour).await;
-    assert_eq!(fixture.made_at("monday.backup"), fixture.clock.now() - hour);
+    assert_eq!(
+        fixture.created_at("monday.backup"),
+        fixture.clock.now() - hour
+    );
     fs::remove_dir_all(fixture.path("")).unwrap();
     fixture.daily(&backups, hour).await;
-    assert_eq!(fixture.made_at("monday.backup"), fixture.clock.now());
+    assert_eq!(fixture.created_at("monday.backup"), fixture.clock.now());
 }
 
 #[tokio::test]

@@ -28,7 +28,7 @@ struct Packed {
     #[prost(bytes = "vec", tag = "7")]
     source: Vec<u8>,
     #[prost(bytes = "vec", tag = "8")]
-    meaning: Vec<u8>,
+    check_hash: Vec<u8>,
     #[prost(bytes = "vec", tag = "9")]
     started_after_ms: Vec<u8>,
     #[prost(bytes = "vec", tag = "10")]
@@ -65,7 +65,7 @@ pub(crate) fn only_monitor(bytes: &[u8], monitor: MonitorId) -> Result<Option<Ve
     if rows.is_empty() {
         return Ok(None);
     }
-    for column in [&mut m.monitor_high, &mut m.monitor_low, &mut m.meaning] {
+    for column in [&mut m.monitor_high, &mut m.monitor_low, &mut m.check_hash] {
         *column = select(column.chunks(FIXED_BYTES), &rows)?;
     }
     for column in [

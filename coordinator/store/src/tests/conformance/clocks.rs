@@ -38,8 +38,8 @@ async fn write(fixture: &Fixture, at: Time) {
 
 async fn sweep(fixture: &Fixture, now: Time) {
     let history = &fixture.stores.history;
-    history.seal(history.last(), now).await.unwrap();
-    fixture.summarise(now).await;
+    history.compact_results(history.last(), now).await.unwrap();
+    fixture.summarize(now).await;
     history.drop_before(now - RAW_RETENTION).await.unwrap();
 }
 

@@ -12,8 +12,8 @@ use super::super::fixture::Fixture;
 use super::super::samples::{self, DAY_START};
 use super::on_every_engine;
 use crate::{
-    AuditEntry, Change, DeliveryPlace, EventRecord, HistoryNo, HistoryRecord, IncidentQuery,
-    PendingId, RegionResult, ResultQuery, SEAL_AGE, StoreError,
+    AuditEntry, COMPACTION_AGE, Change, DeliveryCursor, EventRecord, HistoryNo, HistoryRecord,
+    IncidentQuery, PendingId, RegionResult, ResultQuery, StoreError,
 };
 
 const DAY: Duration = Duration::from_hours(24);
@@ -21,15 +21,15 @@ const DAY: Duration = Duration::from_hours(24);
 on_every_engine! {
     groups_are_numbered_and_replayed_in_order
     a_group_that_was_back_filled_stays_marked
-    backfilled_results_are_distinguished_before_and_after_sealing
+    backfilled_results_are_distinguished_before_and_after_compaction
     concurrent_appends_get_unique_numbers
     a_result_stored_twice_is_read_once
     results_are_newest_first_by_region_time_and_limit
-    sealing_changes_no_answer
-    sealing_several_partitions_keeps_every_result
-    a_query_of_sealed_results_respects_hour_and_day_boundaries
-    only_old_applied_groups_are_sealed
-    a_late_result_joins_those_sealed_before
+    compaction_changes_no_query_result
+    compacting_several_partitions_keeps_every_result
+    a_query_of_compacted_results_respects_hour_and_day_boundaries
+    only_old_applied_groups_are_compacted
+    a_late_result_joins_those_compacted_before
     days_are_dropped_whole
     records_reach_the_history_once
     settling_ends_while_records_keep_arriving
@@ -57,21 +57,21 @@ async fn read(fixture: &Fixture, query: &ResultQuery) -> Vec<RegionResult> {
     fixture.stores.history.results(query).await.unwrap()
 }
 
-async fn backfilled_results_are_distinguished_before_and_after_sealing(fixture: &mut Fixture) {
+async fn backfilled_results_are_distinguished_before_and_after_compaction(fixture: &mut Fixture) {
     let history = &fixture.stores.history;
     let up = |seconds| samples::up(1, 1, at(seconds));
     let other_monitor = samples::up(2, 1, at(4000));
     let live = [up(10), up(4000), up(90_000), up(95_000), other_monitor];
     history.append(&live).await.unwrap();
     history
-        .append_back_filled(&[up(4000), up(4001)])
+        .append_backfilled(&[up(4000), up(4001)])
         .await
         .unwrap();
     let period = Span {
         from: at(11),
         to: at(95_000),
     };
-    for is_sealed in [false, true] {
+    for is_compacted in [false, true] {
         let found = history
             .recorded_results(samples::monitor_id(1), period)
             .await;
@@ -79,13 +79,16 @@ async fn backfilled_results_are_distinguished_before_and_after_sealing(fixture: 
         let mut found: Vec<_> = found.map(|r| (r.result.started, r.backfilled)).collect();
         found.sort_unstable();
         let expected = [(at(4000), false), (at(4001), true), (at(90_000), false)];
-        assert_eq!(found, expected, "sealed: {is_sealed}");
+        assert_eq!(found, expected, "sealed: {is_compacted}");
         assert_eq!(read(fixture, &query(1)).await.len(), 5);
-        history.seal(history.last(), at(200_000)).await.unwrap();
+        history
+            .compact_results(history.last(), at(200_000))
+            .await
+            .unwrap();
     }
 }
 
-async fn sealing_several_partitions_keeps_every_result(fixture: &mut Fixture) {
+async fn compacting_several_partitions_keeps_every_result(fixture: &mut Fixture) {
     let history = &fixture.stores.history;
     let result = |monitor: u64, minute: u64| match minute == monitor * 4 {
         true => samples::down(monitor, 1, at(minute * 60)),
@@ -94,9 +97,12 @@ async fn sealing_several_partitions_keeps_every_result(fixture: &mut Fixture) {
     for monitor in 0..50 {
         let group: Vec<_> = (0..201).map(|minute| result(monitor, minute)).collect();
         history.append(&group[..150]).await.unwrap();
-        history.append_back_filled(&group[150..]).await.unwrap();
+        history.append_backfilled(&group[150..]).await.unwrap();
     }
-    history.seal(history.last(), at(90_000)).await.unwrap();
+    history
+        .compact_results(history.last(), at(90_000))
+        .await
+        .unwrap();
     assert!(history.replay(HistoryNo(0), 1).await.unwrap().is_empty());
     for monitor in 0..50 {
         let expected: Vec<_> = (0..201).rev().map(|it| result(monitor, it)).collect();
@@ -104,12 +110,15 @@ async fn sealing_several_partitions_keeps_every_result(fixture: &mut Fixture) {
     }
 }
 
-async fn a_query_of_sealed_results_respects_hour_and_day_boundaries(fixture: &mut Fixture) {
+async fn a_query_of_compacted_results_respects_hour_and_day_boundaries(fixture: &mut Fixture) {
     let history = &fixture.stores.history;
     let times = [90_000, 86_401, 86_400, 86_399, 3601, 3600, 3599, 0].map(at);
     let all = times.map(|time| samples::up(1, 1, time));
     history.append(&all).await.unwrap();
-    history.seal(history.last(), at(200_000)).await.unwrap();
+    history
+        .compact_results(history.last(), at(200_000))
+        .await
+        .unwrap();
     for (from, to) in times
         .into_iter()
         .flat_map(|from| times.map(|to| (from, to)))
@@ -153,7 +162,7 @@ async fn a_group_that_was_back_filled_stays_marked(fixture: &mut Fixture) {
     let history = &fixture.stores.history;
     let group = [samples::down(1, 1, at(1))];
     history.append(&group).await.unwrap();
-    history.append_back_filled(&group).await.unwrap();
+    history.append_backfilled(&group).await.unwrap();
     fixture.reopen().await;
     let chunks = fixture
         .stores
@@ -202,13 +211,19 @@ async fn a_result_stored_twice_is_read_once(fixture: &mut Fixture) {
         read(fixture, &query(1)).await,
         std::slice::from_ref(&result)
     );
-    let later = at(1) + SEAL_AGE;
-    assert_eq!(history.seal(HistoryNo(1), later).await.unwrap(), 2);
+    let later = at(1) + COMPACTION_AGE;
+    assert_eq!(
+        history.compact_results(HistoryNo(1), later).await.unwrap(),
+        2
+    );
     assert_eq!(
         read(fixture, &query(1)).await,
         std::slice::from_ref(&result)
     );
-    assert_eq!(history.seal(HistoryNo(2), later).await.unwrap(), 1);
+    assert_eq!(
+        history.compact_results(HistoryNo(2), later).await.unwrap(),
+        1
+    );
     assert_eq!(read(fixture, &query(1)).await, [result]);
 }
 
@@ -227,8 +242,12 @@ async fn results_are_newest_first_by_region_time_and_limit(fixture: &mut Fixture
     }
     fixture.stores.history.append(&all).await.unwrap();
     all.reverse();
-    for is_sealed in [false, true] {
-        assert_eq!(read(fixture, &query(1)).await, all, "sealed: {is_sealed}");
+    for is_compacted in [false, true] {
+        assert_eq!(
+            read(fixture, &query(1)).await,
+            all,
+            "sealed: {is_compacted}"
+        );
         let limited = ResultQuery {
             limit: 7,
             ..query(1)
@@ -254,14 +273,14 @@ async fn results_are_newest_first_by_region_time_and_limit(fixture: &mut Fixture
         fixture
             .stores
             .history
-            .seal(last, at(500_000))
+            .compact_results(last, at(500_000))
             .await
             .unwrap();
         fixture.reopen().await;
     }
 }
 
-async fn sealing_changes_no_answer(fixture: &mut Fixture) {
+async fn compaction_changes_no_query_result(fixture: &mut Fixture) {
     for n in 0..50_u64 {
         let group: Vec<_> = (0..20)
             .map(|m| samples::up(m, n % 3, at(n * 3600 + m)))
@@ -277,7 +296,7 @@ async fn sealing_changes_no_answer(fixture: &mut Fixture) {
         fixture
             .stores
             .history
-            .seal(last, at(hours * 3600))
+            .compact_results(last, at(hours * 3600))
             .await
             .unwrap();
         fixture.reopen().await;
@@ -297,7 +316,7 @@ async fn sealing_changes_no_answer(fixture: &mut Fixture) {
     assert_eq!(fixture.stores.history.last(), HistoryNo(50));
 }
 
-async fn only_old_applied_groups_are_sealed(fixture: &mut Fixture) {
+async fn only_old_applied_groups_are_compacted(fixture: &mut Fixture) {
     for n in 1..=4 {
         fixture
             .stores
@@ -307,15 +326,27 @@ async fn only_old_applied_groups_are_sealed(fixture: &mut Fixture) {
             .unwrap();
     }
     let history = &fixture.stores.history;
-    assert_eq!(history.seal(HistoryNo(0), at(100_000)).await.unwrap(), 0);
     assert_eq!(
         history
-            .seal(HistoryNo(4), at(120) + SEAL_AGE)
+            .compact_results(HistoryNo(0), at(100_000))
+            .await
+            .unwrap(),
+        0
+    );
+    assert_eq!(
+        history
+            .compact_results(HistoryNo(4), at(120) + COMPACTION_AGE)
             .await
             .unwrap(),
         2
     );
-    assert_eq!(history.seal(HistoryNo(3), at(100_000)).await.unwrap(), 1);
+    assert_eq!(
+        history
+            .compact_results(HistoryNo(3), at(100_000))
+            .await
+            .unwrap(),
+        1
+    );
     fixture.reopen().await;
     let left = fixture
         .stores
@@ -326,7 +357,7 @@ async fn only_old_applied_groups_are_sealed(fixture: &mut Fixture) {
     assert_eq!(left.iter().map(|c| c.no.0).collect::<Vec<_>>(), [4]);
 }
 
-async fn a_late_result_joins_those_sealed_before(fixture: &mut Fixture) {
+async fn a_late_result_joins_those_compacted_before(fixture: &mut Fixture) {
     let results: Vec<_> = (0..10).map(|n| samples::up(1, 1, at(n * 60))).collect();
     let (late, in_time): (Vec<_>, Vec<_>) = results
         .iter()
@@ -336,7 +367,7 @@ async fn a_late_result_joins_those_sealed_before(fixture: &mut Fixture) {
     let sealed = fixture
         .stores
         .history
-        .seal(HistoryNo(1), at(3600))
+        .compact_results(HistoryNo(1), at(3600))
         .await
         .unwrap();
     assert_eq!(sealed, 9);
@@ -346,7 +377,7 @@ async fn a_late_result_joins_those_sealed_before(fixture: &mut Fixture) {
     fixture
         .stores
         .history
-        .seal(HistoryNo(2), at(7200))
+        .compact_results(HistoryNo(2), at(7200))
         .await
         .unwrap();
     fixture.reopen().await;
@@ -361,10 +392,10 @@ async fn days_are_dropped_whole(fixture: &mut Fixture) {
     fixture
         .stores
         .history
-        .seal(HistoryNo(1), DAY_START + DAY * 9)
+        .compact_results(HistoryNo(1), DAY_START + DAY * 9)
         .await
         .unwrap();
-    fixture.summarise(DAY_START + DAY * 9).await;
+    fixture.summarize(DAY_START + DAY * 9).await;
     fixture
         .stores
         .history
@@ -380,7 +411,7 @@ async fn days_are_dropped_whole(fixture: &mut Fixture) {
     fixture
         .stores
         .history
-        .seal(HistoryNo(2), DAY_START + DAY * 9)
+        .compact_results(HistoryNo(2), DAY_START + DAY * 9)
         .await
         .unwrap();
     assert_eq!(read(fixture, &query(1)).await.len(), 3);
@@ -478,11 +509,11 @@ async fn records_reach_the_history_once(fixture: &mut Fixture) {
     let behind = audit(fixture, (tenth.at, tenth.place), 5).await;
     assert_eq!(behind, all[10..15]);
     let of_one = history
-        .deliveries(samples::channel_id(1), DeliveryPlace::END, 9)
+        .deliveries(samples::channel_id(1), DeliveryCursor::END, 9)
         .await
         .unwrap();
     assert_eq!(of_one, [samples::delivery(2, 1), samples::delivery(1, 1)]);
-    let second = samples::delivery(2, 1).place();
+    let second = samples::delivery(2, 1).cursor();
     let before = history.deliveries(samples::channel_id(1), second, 9).await;
     assert_eq!(before.unwrap(), [samples::delivery(1, 1)]);
     let all = history

@@ -47,7 +47,7 @@ fn mailings() -> Mailings {
         tracker: Tracker {
             enabled_at: Time::from_secs(7),
             is_reviewed: true,
-            posted: 8,
+            last_post_number: 8,
             outages: vec![TrackedOutage {
                 outage,
                 is_announced: true,

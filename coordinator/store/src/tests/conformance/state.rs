@@ -68,7 +68,7 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
             Box::new(samples::durable(1, Some(incident.clone()))),
         ),
         Change::PutIncident(Box::new(incident.clone())),
-        Change::PutRow(Box::new(samples::row(1))),
+        Change::PutOutboxEntry(Box::new(samples::outbox_entry(1))),
         Change::PutChannel(Box::new(samples::channel(1))),
         Change::PutRoute(Box::new(samples::route(1))),
         Change::PutSilence(Box::new(samples::silence(1))),
@@ -100,7 +100,7 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
     let durable = samples::durable(1, Some(incident.clone()));
     assert_eq!(state.durables[&samples::monitor_id(1)], durable);
     assert_eq!(state.incidents[&incident.id], incident);
-    assert_eq!(state.rows[&1], samples::row(1));
+    assert_eq!(state.outbox[&1], samples::outbox_entry(1));
     let channel = samples::channel(1);
     assert_eq!(state.channels[&channel.id], channel);
     let route = samples::route(1);
@@ -126,7 +126,7 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
     let removals = vec![
         Change::RemoveMonitor(samples::monitor_id(1)),
         Change::RemoveIncident(incident.id),
-        Change::RemoveRow(1),
+        Change::RemoveOutboxEntry(1),
         Change::RemoveChannel(channel.id),
         Change::RemoveRoute(route.id),
         Change::RemoveSilence(silence.id),
@@ -143,7 +143,7 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
     fixture.reopen().await;
     let state = fixture.state().await;
     assert_eq!(state.monitors.len(), 1);
-    assert!(state.durables.is_empty() && state.incidents.is_empty() && state.rows.is_empty());
+    assert!(state.durables.is_empty() && state.incidents.is_empty() && state.outbox.is_empty());
     assert!(state.channels.is_empty() && state.routes.is_empty() && state.regions.is_empty());
     assert!(state.silences.is_empty() && state.status_pages.is_empty());
     assert!(state.page_details.is_empty());
@@ -185,20 +185,20 @@ async fn subscribers_are_stored_per_page_until_they_are_cleared(fixture: &mut Fi
 }
 
 async fn a_commit_is_atomic_and_its_last_write_wins(fixture: &mut Fixture) {
-    let mut second = samples::row(1);
+    let mut second = samples::outbox_entry(1);
     second.attempts = 99;
     let changes = vec![
-        Change::PutRow(Box::new(samples::row(1))),
-        Change::PutRow(Box::new(samples::row(2))),
-        Change::PutRow(Box::new(second.clone())),
-        Change::RemoveRow(2),
+        Change::PutOutboxEntry(Box::new(samples::outbox_entry(1))),
+        Change::PutOutboxEntry(Box::new(samples::outbox_entry(2))),
+        Change::PutOutboxEntry(Box::new(second.clone())),
+        Change::RemoveOutboxEntry(2),
     ];
     fixture.stores.state.commit(changes).await.unwrap();
     fixture.reopen().await;
-    let entries = fixture.state().await.rows;
+    let entries = fixture.state().await.outbox;
     let entries: Vec<_> = entries.into_values().collect();
     assert_eq!(entries, [second]);
-    assert_eq!(fixture.stores.state.rows().await.unwrap(), entries);
+    assert_eq!(fixture.stores.state.outbox().await.unwrap(), entries);
 }
 
 async fn an_email_count_is_removed_with_its_project(fixture: &mut Fixture) {
@@ -229,7 +229,9 @@ async fn concurrent_commits_are_all_stored(fixture: &mut Fixture) {
         let state = fixture.stores.state.clone();
         async move {
             state
-                .commit(vec![Change::PutRow(Box::new(samples::row(n)))])
+                .commit(vec![Change::PutOutboxEntry(Box::new(
+                    samples::outbox_entry(n),
+                ))])
                 .await
         }
     };
@@ -239,7 +241,7 @@ async fn concurrent_commits_are_all_stored(fixture: &mut Fixture) {
     let distinct: BTreeSet<_> = numbers.into_iter().collect();
     assert_eq!(distinct, (1..=300).map(CommitNo).collect());
     fixture.reopen().await;
-    assert_eq!(fixture.state().await.rows.len(), 300);
+    assert_eq!(fixture.state().await.outbox.len(), 300);
 }
 
 async fn a_large_record_grows_and_shrinks(fixture: &mut Fixture) {
@@ -285,7 +287,14 @@ async fn an_open_incident_is_stored_once_and_loaded_with_its_monitor(fixture: &m
 
 async fn heartbeat_records_persist_until_removed(fixture: &mut Fixture) {
     let state = fixture.state().await;
-    assert_eq!((state.pinged, state.alive, state.ping_key), (0, None, None));
+    assert_eq!(
+        (
+            state.last_applied_ping,
+            state.intake_available_at,
+            state.ping_key
+        ),
+        (0, None, None)
+    );
     // The checkpoints must refer to stored pings.
     let pings = vec![samples::stored_ping(1, 77, 1)];
     fixture
@@ -317,8 +326,8 @@ async fn heartbeat_records_persist_until_removed(fixture: &mut Fixture) {
     assert_eq!(state.heartbeat_durables[&first], durable);
     let empty = heartbeat::Durable::default();
     assert_eq!(state.heartbeat_durables[&second], empty);
-    assert_eq!(state.pinged, 77);
-    assert_eq!(state.alive, Some(samples::DAY_START));
+    assert_eq!(state.last_applied_ping, 77);
+    assert_eq!(state.intake_available_at, Some(samples::DAY_START));
     assert_eq!(state.ping_key, Some(samples::ping_key()));
     assert_eq!(state.monitors.len(), 1);
 

@@ -20,7 +20,7 @@ async fn a_warning_is_kept_until_it_or_its_monitor_is_removed(fixture: &mut Fixt
         seq: 1,
         since: Time::from_millis(1_001),
         severity: Severity::Warning,
-        told: vec![channel_id(8)],
+        notified: vec![channel_id(8)],
     };
     let ids = [1, 2, 3].map(monitor_id);
     for kind in PartialFailure::ALL {

@@ -7,7 +7,7 @@ use vigilmon_common::fleet::{outdated, quarantine};
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::time::Time;
 
 use crate::pages::components::code_spans::CodeSpans;
@@ -160,7 +160,7 @@ fn reported(agent: &AgentView, resources: &Resources) -> Vec<Problem> {
         add(format!("It cannot check {name}: {}.", reject.text));
     }
     if rejected.len() > REJECTED_MAX {
-        let more = counted(rejected.len() - REJECTED_MAX, "more monitor");
+        let more = pluralize(rejected.len() - REJECTED_MAX, "more monitor");
         add(format!("It cannot check {more}."));
     }
     problems

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use vigilmon_api::api;
 use vigilmon_api::api::fleet::BUILT_IN_LABEL;
 use vigilmon_api::api::{Admin, AgentView};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 
 use super::AgentToken;
 use crate::pages::components::code_spans::CodeSpans;
@@ -43,7 +43,7 @@ impl Confirmation {
             count => format!(
                 "No other agent is connected in {name}. Until one connects, that region cannot \
                  check or vote on its {}.",
-                counted(count, "monitor")
+                pluralize(count, "monitor")
             ),
         };
         let sharing = others.filter(|it| it.record.token == record.token).count();
@@ -75,7 +75,7 @@ impl Confirmation {
                 0 => "Also revoke its token".to_owned(),
                 count => format!(
                     "Also revoke its token, and with it {}",
-                    counted(count, "other agent")
+                    pluralize(count, "other agent")
                 ),
             }),
         }

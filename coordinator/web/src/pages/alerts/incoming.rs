@@ -11,8 +11,10 @@ use vigilmon_common::incident::Scope;
 use vigilmon_common::incoming::{EXAMPLE, LABEL, ListEntry};
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::notify::channel::event;
-use vigilmon_common::notify::matching::{About, Case, asks_for, picks};
-use vigilmon_common::plural::counted;
+use vigilmon_common::notify::matching::{
+    MatchInput, MatchSubject, includes_event, select_channels,
+};
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::shell::shell_word;
 
 use super::silences::Silences;
@@ -76,18 +78,18 @@ pub(crate) async fn replace_url(ctx: Editor, values: FormValues) -> PageResult {
 
 fn recipients(ctx: &Viewer) -> BTreeSet<String> {
     let labels = BTreeMap::from([(LABEL.0.to_owned(), LABEL.1.to_owned())]);
-    let case = Case {
+    let case = MatchInput {
         severity: Severity::Critical,
         scope: Scope::Global,
-        about: About::Monitor {
+        subject: MatchSubject::Monitor {
             name: "",
             labels: &labels,
         },
         warning: None,
     };
     let routing = ctx.routing();
-    let picks = picks(&case, &[], &routing).into_iter();
-    let notified = picks.filter(|(_, rule)| asks_for(rule.events(), event::OPENED));
+    let selections = select_channels(&case, &[], &routing).into_iter();
+    let notified = selections.filter(|(_, rule)| includes_event(rule.events(), event::OPENED));
     let channels = notified.filter_map(|(id, _)| routing.channels.get(&id));
     channels
         .filter(|it| it.disabled.is_none())
@@ -189,7 +191,7 @@ impl FiringAlerts {
                 Severity::Warning | Severity::Info => "degraded",
             },
             path: incidents_path("open"),
-            count: counted(firing.len(), "firing alert"),
+            count: pluralize(firing.len(), "firing alert"),
             names,
         })
     }

@@ -11,9 +11,9 @@ use vigilmon_api::api::{Editor, Resources, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::Route;
-use vigilmon_common::notify::explain::{By, Explanation, SelectedChannel, explain_alert};
+use vigilmon_common::notify::explain::{Explanation, SelectedBy, SelectedChannel, explain_alert};
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::unheard::{Watched, by_severity};
+use vigilmon_common::notify::unrouted::{Watched, by_severity};
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::v1;
 
@@ -257,10 +257,13 @@ fn add_holds(sections: &mut [ExplanationSection], response: &v1::ExplainResponse
 
 fn explanation_section(one: &Explanation, routing: &Routing) -> ExplanationSection {
     let unmatched = one.passed.iter().map(|unmatched| {
-        let because = unmatched.because.iter().map(|because| because.text.clone());
+        let mismatches = unmatched
+            .mismatches
+            .iter()
+            .map(|mismatches| mismatches.text.clone());
         let route = routing.routes.get(&unmatched.route);
         let name = route.map_or_else(String::new, |route| route.name.to_string());
-        (name, because.collect::<Vec<_>>().join("; "))
+        (name, mismatches.collect::<Vec<_>>().join("; "))
     });
     ExplanationSection {
         what: match one.warning {
@@ -268,7 +271,7 @@ fn explanation_section(one: &Explanation, routing: &Routing) -> ExplanationSecti
             Some(word) => format!("{}, {}", event_label(word), one.severity),
         },
         recipients: one
-            .heard
+            .selected
             .iter()
             .map(|recipient| recipient_row(recipient, routing))
             .collect(),
@@ -282,11 +285,11 @@ fn recipient_row(recipient: &SelectedChannel, routing: &Routing) -> RecipientRow
         route.map_or_else(String::new, |route| route.name.to_string())
     };
     let by = recipient.by.iter().map(|by| match by {
-        By::Route(id) => format!("route {}", route(id)),
-        By::Step(id, number) => format!("route {}, escalation step {number}", route(id)),
-        By::Notify => "listed under Notify channels".to_owned(),
-        By::Default => "no routes exist, so default routing applies".to_owned(),
-        By::Rotation(id) => format!("on call for {}", channel(*id, routing)),
+        SelectedBy::Route(id) => format!("route {}", route(id)),
+        SelectedBy::Step(id, number) => format!("route {}, escalation step {number}", route(id)),
+        SelectedBy::Notify => "listed under Notify channels".to_owned(),
+        SelectedBy::Default => "no routes exist, so default routing applies".to_owned(),
+        SelectedBy::Rotation(id) => format!("on call for {}", channel(*id, routing)),
     });
     let mut reason = by.collect::<Vec<_>>().join(", ");
     if !recipient.events.is_empty() {

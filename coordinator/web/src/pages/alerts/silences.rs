@@ -6,9 +6,9 @@ use vigilmon_api::api;
 use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::matching::{self, Case, concerns};
+use vigilmon_common::notify::matching::{self, MatchInput, concerns};
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::unheard::Watched;
+use vigilmon_common::notify::unrouted::Watched;
 use vigilmon_common::silence::{self, Schedule};
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert;
@@ -44,7 +44,7 @@ pub(crate) async fn silence_for_an_hour(ctx: &Editor, matchers: SilenceMatch) ->
 
 /// Whether the incident's notifications are held on every channel.
 pub(crate) fn is_silenced(incident: &Incident, routing: &Routing, now: Time) -> bool {
-    let case = Case::of(incident);
+    let case = MatchInput::of(incident);
     let active = matching::silences(&case, routing, now);
     let active: Vec<_> = active.map(|it| it.silence).collect();
     silence::cover_all_channels(&active, routing)

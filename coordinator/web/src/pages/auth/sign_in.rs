@@ -17,7 +17,7 @@ use serde::Deserialize;
 use vigilmon_api::api::access::account::{LinkRequest, Rejection, Rejections};
 use vigilmon_api::api::access::session::TokenRejected;
 use vigilmon_common::public_url::BasePath;
-use vigilmon_common::web_session::{LinkRefused, SESSION_FOR};
+use vigilmon_common::web_session::{LinkRejection, SESSION_FOR};
 
 use super::account::form::{AccountForm, Input, Link, render};
 use super::account::{self, code};
@@ -273,18 +273,18 @@ pub(crate) fn return_query(to: &str) -> String {
     sign_in_path(to).replacen("/sign-in", "", 1)
 }
 
-fn bad_link(why: LinkRefused) -> Response {
+fn bad_link(why: LinkRejection) -> Response {
     let (title, text) = match why {
-        LinkRefused::Used => (
+        LinkRejection::Used => (
             "This link has already been used",
             "A sign-in link works only once. If you did not use it, someone else is signed in. \
              Run `vigilmon token revoke` to end all sessions tied to the token.",
         ),
-        LinkRefused::Expired => (
+        LinkRejection::Expired => (
             "This link has expired",
             "A sign-in link is valid for 10 minutes.",
         ),
-        LinkRefused::Unknown => (
+        LinkRejection::Unknown => (
             "This link is not valid",
             "This coordinator did not issue the link, or has restarted since issuing it.",
         ),

@@ -12,7 +12,7 @@ use axum::response::Response;
 use tokio::sync::OwnedMutexGuard;
 use vigilmon_api::api::{self, Operator, RequiredRole, Viewer, diagnose};
 use vigilmon_common::id::ProjectId;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_proto::v1::Finding;
 use vigilmon_runtime::clock::Stopwatch;
 
@@ -111,7 +111,7 @@ impl AlertProblems {
             true => "/settings/diagnostics",
             false => "/alerts/routing",
         };
-        let problems = counted(count, "problem");
+        let problems = pluralize(count, "problem");
         (count > 0).then(|| Link::to(path, format!("{problems} could stop an alert")))
     }
 

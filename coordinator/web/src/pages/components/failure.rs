@@ -83,7 +83,7 @@ fn with_assertion(monitor: &Monitor, assertion: &str) -> Option<v1::MonitorSpec>
         return None;
     };
     let mut keywords = http.contains.iter();
-    let at = keywords.position(|keyword| white_space::stands_for(assertion, keyword))?;
+    let at = keywords.position(|keyword| white_space::replaces(assertion, keyword))?;
     http.contains.remove(at);
     if !http.json.iter().any(|existing| existing == assertion) {
         http.json.push(assertion.to_owned());

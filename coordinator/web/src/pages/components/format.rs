@@ -132,11 +132,11 @@ pub(crate) const fn vote(vote_state: VoteState) -> &'static str {
 
 /// A one-line summary of a region's state.
 pub(crate) fn region_summary(region: &RegionView) -> String {
-    match (&region.reason, region.standing) {
+    match (&region.reason, region.vote_state) {
         (Some(reason), _) => reason.to_string(),
         (None, VoteState::Passing) => "up".to_owned(),
         (None, VoteState::Failing | VoteState::Stale | VoteState::Abstaining) => {
-            region.because.clone()
+            region.no_vote_reason.clone()
         }
     }
 }
@@ -154,9 +154,11 @@ pub(crate) fn status_reason(view: &View) -> String {
     if let [region] = view.regions.as_slice()
         && view.status != Status::Paused
         && view.down_at.is_none()
-        && !region.because.is_empty()
+        && !region.no_vote_reason.is_empty()
     {
-        return region.because.replace("no vote yet", "no results yet");
+        return region
+            .no_vote_reason
+            .replace("no vote yet", "no results yet");
     }
     let (_, reason) = split_notes(&view.reason);
     match (view.status, view.failing_since) {

@@ -3,7 +3,7 @@
 
 use vigilmon_api::api::Viewer;
 use vigilmon_common::notify::matching::concerns;
-use vigilmon_common::notify::unheard::Watched;
+use vigilmon_common::notify::unrouted::Watched;
 
 use super::format::{HtmlTime, format_duration};
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::time::Time;
 
@@ -26,7 +26,7 @@ pub(crate) struct Timing {
 pub(crate) struct Phase {
     pub(crate) word: &'static str,
     pub(crate) class: &'static str,
-    pub(crate) took: String,
+    pub(crate) duration: String,
     pub(crate) x: String,
     pub(crate) width: String,
 }
@@ -44,13 +44,13 @@ impl Timing {
         ];
         let mut x = 0.0;
         let mut drawn = Vec::new();
-        for (word, class, took) in all {
-            let Some(took) = took else { continue };
-            let width = share(took, longest) * WIDTH;
+        for (word, class, duration) in all {
+            let Some(duration) = duration else { continue };
+            let width = share(duration, longest) * WIDTH;
             drawn.push(Phase {
                 word,
                 class,
-                took: format_latency(took),
+                duration: format_latency(duration),
                 x: format!("{x:.1}"),
                 width: format!("{width:.1}"),
             });
@@ -58,7 +58,7 @@ impl Timing {
         }
         Self {
             phases: drawn,
-            total: format_latency(result.took),
+            total: format_latency(result.duration),
         }
     }
 }
@@ -87,20 +87,20 @@ impl Bars {
         let bar = |result: &&CheckResult| {
             let what = result.outcome.reason().map(ToString::to_string);
             let what = what.unwrap_or_else(|| "up".to_owned());
-            let took = format_latency(result.took);
+            let duration = format_latency(result.duration);
             BarValue {
                 class: result.outcome.kind().as_str(),
                 // Failures get the full height, so that fast ones are visible too.
                 height: match result.outcome.is_down() {
                     true => 1.0,
-                    false => share(result.took, longest),
+                    false => share(result.duration, longest),
                 },
-                title: format!("{}: {what}, {took}", utc(result.started)),
+                title: format!("{}: {what}, {duration}", utc(result.started)),
             }
         };
         Self::from_values(
             results.iter().map(bar),
-            format!("Recent results: {}, {failed} down", counted(all, "check")),
+            format!("Recent results: {}, {failed} down", pluralize(all, "check")),
         )
     }
 

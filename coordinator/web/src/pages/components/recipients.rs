@@ -4,7 +4,7 @@ use vigilmon_api::api::{self, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::Scope;
-use vigilmon_common::notify::explain::{By, SelectedChannel};
+use vigilmon_common::notify::explain::{SelectedBy, SelectedChannel};
 use vigilmon_common::notify::routing::Routing;
 
 /// Each recipient, such as `lead (after 15m)`. The caller must not hold the directory lock.
@@ -14,7 +14,7 @@ pub(crate) fn recipients(ctx: &Viewer, id: MonitorId) -> Vec<String> {
         api::route::explanations(ctx, &id.to_string(), &routing).unwrap_or_default();
     let outages = incidents.iter().filter(|it| it.scope == Scope::Global);
     outages
-        .flat_map(|it| &it.heard)
+        .flat_map(|it| &it.selected)
         .filter_map(|selected| describe(selected, &routing))
         .collect()
 }
@@ -23,7 +23,7 @@ fn describe(selected: &SelectedChannel, routing: &Routing) -> Option<String> {
     let channel = routing.channels.get(&selected.channel)?;
     let mut notes = Vec::new();
     for by in &selected.by {
-        if let By::Rotation(id) = by {
+        if let SelectedBy::Rotation(id) = by {
             notes.extend(
                 routing
                     .channels

@@ -15,7 +15,7 @@ use vigilmon_common::incident::{Incident, IncidentFilter};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::response_times::{Points, SteppedSpan};
-use vigilmon_common::uptime::{DAY, LATELY};
+use vigilmon_common::uptime::{DAY, UPTIME_PERIODS};
 
 use self::cache::Cache;
 use self::chart::Chart;
@@ -132,7 +132,7 @@ impl Charts {
         let (now, age) = (ctx.now(), ctx.now().since(monitor.created_at));
         let requested = Period::read(params, age, now);
         let shown = requested.unwrap_or_else(|| Period::named("", age));
-        let last = LATELY.map(|(word, length)| Period::Last(word, length));
+        let last = UPTIME_PERIODS.map(|(word, length)| Period::Last(word, length));
         let fixed = [(Period::Recent, "Recent")]
             .into_iter()
             .chain(last.into_iter().zip(PERIOD_LABELS));

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use vigilmon_common::duration;
 use vigilmon_common::heartbeat::{Cron, Schedule};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 
 const DAYS: [&str; 7] = [
     "Sunday",
@@ -58,7 +58,7 @@ fn period(every: Duration) -> String {
         let fits = every == Duration::from_secs(count * seconds) && count > 0;
         fits.then(|| match count {
             1 => word.to_owned(),
-            _ => counted(count, word),
+            _ => pluralize(count, word),
         })
     };
     let units = [

@@ -9,7 +9,7 @@ pub(crate) struct StepRow {
     pub(crate) name: String,
     pub(crate) outcome: &'static str,
     pub(crate) status: Option<u16>,
-    pub(crate) took: Option<String>,
+    pub(crate) duration: Option<String>,
 }
 
 /// Empty for other check types.
@@ -19,7 +19,7 @@ pub(crate) fn step_rows(result: &CheckResult) -> Vec<StepRow> {
         name: step.name.clone(),
         outcome: step.outcome_name(),
         status: step.status_code,
-        took: step.took.map(format_latency),
+        duration: step.duration.map(format_latency),
     });
     rows.collect()
 }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::slice;
 
 use vigilmon_api::api::Viewer;
-use vigilmon_common::fleet::unjudged::outages::monitors_of;
+use vigilmon_common::fleet::unevaluated::outages::monitors_of;
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::Subject;
 use vigilmon_common::outcome::ReasonCode;
@@ -51,7 +51,7 @@ impl SystemIncidents {
             Some(SystemIncident {
                 id: incident.id,
                 summary: facts.summary.replace('`', ""),
-                channel: is_channel.then(|| facts.about.clone()),
+                channel: is_channel.then(|| facts.resource.clone()),
             })
         });
         Self(system.collect())

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use vigilmon_api::api::UptimeLately;
+use vigilmon_api::api::RecentUptimes;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{LATELY, Percent, Uptime};
+use vigilmon_common::uptime::{Percent, UPTIME_PERIODS, Uptime};
 
 use super::format::{HtmlTime, format_duration};
 
-/// The labels of the periods in [`LATELY`].
-pub(crate) const PERIOD_LABELS: [&str; LATELY.len()] = ["24 hours", "7 days", "30 days", "90 days"];
+/// The labels of the periods in [`UPTIME_PERIODS`].
+pub(crate) const PERIOD_LABELS: [&str; UPTIME_PERIODS.len()] =
+    ["24 hours", "7 days", "30 days", "90 days"];
 /// The index of the period that lists show by default. In 30 days, a night's outage is still
 /// visible and a minute's does not dominate.
 pub(crate) const DEFAULT_PERIOD: usize = 2;
@@ -54,9 +55,9 @@ impl Figure {
 
 /// The periods that a monitor or heartbeat has completed. The others would all have the same value,
 /// so one figure since its creation replaces them.
-pub(crate) fn figures(uptimes: Option<&UptimeLately>, created_at: Time, now: Time) -> Vec<Figure> {
+pub(crate) fn figures(uptimes: Option<&RecentUptimes>, created_at: Time, now: Time) -> Vec<Figure> {
     let is_completed = |(_, length): &&(&str, Duration)| *length <= now.since(created_at);
-    let completed = LATELY.iter().filter(is_completed).count();
+    let completed = UPTIME_PERIODS.iter().filter(is_completed).count();
     let mut figures = all_periods(uptimes).into_iter();
     let mut shown: Vec<Figure> = figures.by_ref().take(completed).collect();
     shown.extend(figures.next_back().map(|longest| Figure {
@@ -66,7 +67,7 @@ pub(crate) fn figures(uptimes: Option<&UptimeLately>, created_at: Time, now: Tim
     shown
 }
 
-fn all_periods(uptimes: Option<&UptimeLately>) -> Vec<Figure> {
+fn all_periods(uptimes: Option<&RecentUptimes>) -> Vec<Figure> {
     let uptimes = uptimes.into_iter().flatten();
     PERIOD_LABELS
         .into_iter()
@@ -83,7 +84,7 @@ pub(crate) struct UptimeCell {
 }
 
 impl UptimeCell {
-    pub(crate) fn of(uptimes: Option<&UptimeLately>) -> Self {
+    pub(crate) fn of(uptimes: Option<&RecentUptimes>) -> Self {
         let figures = all_periods(uptimes);
         let all = figures
             .iter()
@@ -118,8 +119,8 @@ mod tests {
 
     use super::*;
 
-    fn uptimes() -> UptimeLately {
-        LATELY.map(|(_, span)| Uptime {
+    fn uptimes() -> RecentUptimes {
+        UPTIME_PERIODS.map(|(_, span)| Uptime {
             span: Span {
                 from: Time::EPOCH,
                 to: Time::EPOCH + span,

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use askama::Template;
 use askama::filters::HtmlSafe;
 use vigilmon_api::api::Resources;
-use vigilmon_common::heartbeat::Spelling;
+use vigilmon_common::heartbeat::SuggestedSchedule;
 use vigilmon_common::notify::service::Service;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::project::Project;
@@ -162,7 +162,7 @@ enum Input {
     /// An image as a `data:` URL, for which a script shows a file picker.
     Image(String),
     /// A text input to which a script adds a color picker.
-    Colour(String),
+    Color(String),
     DateTime(String),
     Password(PasswordInput),
     Select(Vec<Choice>),
@@ -639,7 +639,7 @@ impl<M: Default + 'static> Form<M> {
                 Input::Line(..) => {
                     !field_layout.is_some_and(|field| field.short) && !is_short(leaf.key)
                 }
-                Input::Select(_) | Input::Colour(_) | Input::DateTime(_) => false,
+                Input::Select(_) | Input::Color(_) | Input::DateTime(_) => false,
                 _ => true,
             },
             case: field_layout.map_or("", |field| field.case),
@@ -662,7 +662,7 @@ impl<M: Default + 'static> Form<M> {
         let value_source = field_layout.map_or(Values::FromKey, |field| field.values);
         match Widget::of(leaf.key, field_layout) {
             Widget::Line if matches!(leaf.key.value, ValueType::Image(_)) => Input::Image(line()),
-            Widget::Line if value_source == Values::Colour => Input::Colour(line()),
+            Widget::Line if value_source == Values::Color => Input::Color(line()),
             Widget::Line if value_source == Values::DateTime => Input::DateTime(line()),
             Widget::Line if value_source == Values::Password => {
                 Input::Password(PasswordInput::of(values, path))
@@ -703,7 +703,7 @@ impl<M: Default + 'static> Form<M> {
                 offered(leaf.key, field_layout, lists),
                 &values.texts(path, Widget::Checkbox, leaf.key),
             )),
-            Widget::Checkbox => Input::Checkbox(scalar::truth(&line()) == Ok(true)),
+            Widget::Checkbox => Input::Checkbox(scalar::parse_bool(&line()) == Ok(true)),
             Widget::Steps => {
                 let names = lists.channels.iter();
                 let names =
@@ -772,8 +772,8 @@ impl<M: Default + 'static> Form<M> {
                     ValueType::Steps(_) | ValueType::Names(_) | ValueType::Text(_) => {
                         lists.with_channel_names(&texts.join(", "))
                     }
-                    ValueType::Truth(_) if texts == ["true"] => "yes".to_owned(),
-                    ValueType::Truth(_) => "no".to_owned(),
+                    ValueType::Boolean(_) if texts == ["true"] => "yes".to_owned(),
+                    ValueType::Boolean(_) => "no".to_owned(),
                     _ => texts.join(", "),
                 }
             };
@@ -862,8 +862,8 @@ impl Widget {
             | ValueType::RequestHeaders(_)
             | ValueType::Pairs(_)
             | ValueType::Secrets(_)
-            | ValueType::AnswerHeaders(_) => Self::Lines,
-            ValueType::Truth(_) => Self::Checkbox,
+            | ValueType::ResponseHeaders(_) => Self::Lines,
+            ValueType::Boolean(_) => Self::Checkbox,
             ValueType::Steps(_) => Self::Steps,
         }
     }
@@ -935,7 +935,8 @@ pub(crate) fn format_problem(problem: &Problem) -> String {
     if problem.field.is_empty() {
         return sentences(&problem.message, &problem.remedy);
     }
-    let schedule = Spelling::of_remedy(&problem.remedy).filter(|_| problem.field == "cron");
+    let schedule =
+        SuggestedSchedule::of_remedy(&problem.remedy).filter(|_| problem.field == "cron");
     // In the API, the name of the field is the subject.
     let message = match problem.message.starts_with("is not ") {
         true => format!("this {}", problem.message),

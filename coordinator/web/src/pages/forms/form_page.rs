@@ -219,7 +219,7 @@ impl<M: Default + 'static> FormRequest<'_, M> {
         if self.form.layout.has(Values::Watched) {
             lists = lists.with_watched(&self.ctx.resources(), values, self.edited_id().as_deref());
         }
-        if [ROUTE.what, SILENCE.what, MAINTENANCE.what].contains(&self.form.table.what) {
+        if [ROUTE.noun, SILENCE.noun, MAINTENANCE.noun].contains(&self.form.table.noun) {
             lists = lists.with_alert_keys(&api::subjects::alert_keys(self.ctx));
         }
         let mut fields = self.form.fields(values, &lists, problems);

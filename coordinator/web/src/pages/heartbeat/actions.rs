@@ -44,7 +44,7 @@ pub(crate) async fn act(
                 return Ok(unprocessable("The overlap is not a valid duration."));
             };
             let is_in_overlap =
-                |token: &PingToken| token.until.is_some() && token.is_good(ctx.now());
+                |token: &PingToken| token.until.is_some() && token.is_valid(ctx.now());
             let revokes_both =
                 overlap == Some(Duration::ZERO) && heartbeat.tokens.iter().any(is_in_overlap);
             if revokes_both && form.sure != "yes" {

@@ -9,7 +9,7 @@ use axum::response::IntoResponse;
 use bytes::Bytes;
 use vigilmon_api::api::Viewer;
 use vigilmon_common::heartbeat::{Mark, OpenRun, Ping, PingGap, Signal, last_output_line};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 
 use super::super::heartbeats::path;
 use super::super::{PageResult, Pages, error_page};
@@ -117,7 +117,7 @@ fn class(signal: Signal, mark: &Mark) -> &'static str {
 
 /// Describes the received and stored sizes of a ping's body.
 fn size(ping: &Ping, body: Option<&Bytes>) -> String {
-    let bytes = |count: u64| counted(count, "byte");
+    let bytes = |count: u64| pluralize(count, "byte");
     match (ping.body_size, body) {
         (0, _) => String::new(),
         (size, None) => format!("{}, no longer stored", bytes(size)),
@@ -173,7 +173,7 @@ pub(super) fn bar_chart(
         ping.signal != Signal::Start || ping.shared || mark.never_finished || is_open(ping)
     };
     let ping_bar = |ping: &Ping, mark: &Mark| {
-        let took = mark
+        let duration = mark
             .run
             .map(|run| format!(", run time {}", format_run_time(run)));
         let ended = if mark.never_finished {
@@ -181,7 +181,7 @@ pub(super) fn bar_chart(
         } else {
             ""
         };
-        let took = took.unwrap_or_default();
+        let duration = duration.unwrap_or_default();
         BarValue {
             class: class(ping.signal, mark),
             height: match mark.run {
@@ -190,7 +190,7 @@ pub(super) fn bar_chart(
                 Some(run) => share(run, longest),
                 None => DEFAULT_BAR_HEIGHT,
             },
-            title: format!("{}: {}{took}{ended}", utc(ping.at), ping.signal),
+            title: format!("{}: {}{duration}{ended}", utc(ping.at), ping.signal),
         }
     };
     let all = pings
@@ -213,12 +213,12 @@ pub(super) fn bar_chart(
     let failed = pings.iter().filter(|ping| ping.signal.is_failure()).count();
     let gaps = match gaps.iter().flatten().count() {
         0 => String::new(),
-        count => format!(", {}", counted(count, "gap")),
+        count => format!(", {}", pluralize(count, "gap")),
     };
     let label = format!(
         "Recent pings and run times: {}, {}{gaps}",
-        counted(pings.len(), "ping"),
-        counted(failed, "failure")
+        pluralize(pings.len(), "ping"),
+        pluralize(failed, "failure")
     );
     Bars::from_values(all, label)
 }
@@ -256,9 +256,9 @@ mod tests {
 
     #[test]
     fn a_text_body_is_shown_as_text() {
-        let colours = body_excerpt("\u{1b}[32mok\u{1b}[0m\r\n3 rows\tdone\n".as_bytes());
-        assert_eq!(colours.text, "␛[32mok␛[0m\n3 rows\tdone");
-        assert!(!colours.more);
+        let colors = body_excerpt("\u{1b}[32mok\u{1b}[0m\r\n3 rows\tdone\n".as_bytes());
+        assert_eq!(colors.text, "␛[32mok␛[0m\n3 rows\tdone");
+        assert!(!colors.more);
         let long = body_excerpt(format!("{}!", "é".repeat(EXCERPT_CHARS)).as_bytes());
         assert!(long.text.starts_with("…é") && long.text.ends_with("é!"));
         assert!(long.more && long.text.chars().count() == EXCERPT_CHARS);

@@ -8,7 +8,7 @@ use vigilmon_common::heartbeat::{
     HeartbeatDraft, HeartbeatSpec, LastPing, Mark, Method, PingGap, PingToken, Signal,
 };
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::draft::Known;
+use vigilmon_common::monitor::draft::ValidationContext;
 use vigilmon_common::project::Project;
 use vigilmon_common::public_url::BasePath;
 
@@ -24,7 +24,7 @@ fn spec() -> HeartbeatSpec {
         labels: Some(BTreeMap::from([("team".to_owned(), "data".to_owned())])),
         ..HeartbeatDraft::default()
     };
-    draft.check(&Known::default()).unwrap()
+    draft.check(&ValidationContext::default()).unwrap()
 }
 
 fn heartbeat(key: &SecretKey) -> Heartbeat {
@@ -84,7 +84,7 @@ fn view(status: HeartbeatStatus) -> View {
         last_run: Some(Duration::from_secs(95)),
         runs: Vec::new(),
         never_finished: 0,
-        given_up: Vec::new(),
+        abandoned_starts: Vec::new(),
         unobserved: None,
         pings: 2,
         incident: None,
@@ -248,9 +248,9 @@ fn a_finished_run_is_drawn_once_and_one_that_never_ended_stands_out() {
         rid: None,
         n: 5,
         end_may_be_lost: false,
-        told: false,
+        is_reported: false,
         started: pings[0].at,
-        spared: Duration::ZERO,
+        extra_grace: Duration::ZERO,
         overrun: false,
     };
     let mut gaps = [None; 5];

@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use vigilmon_api::api;
 use vigilmon_api::api::Viewer;
 use vigilmon_common::incident::Subject;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::text::abbreviated_to;
 
@@ -43,7 +43,7 @@ impl RecentIncidents {
             count @ 1..=COUNT_MAX => {
                 incidents.sort_by_key(|it| Reverse(it.duration()));
                 let names = names(incidents.iter().map(|it| &it.subject));
-                (counted(count, "resolved incident"), names)
+                (pluralize(count, "resolved incident"), names)
             }
             _ => (format!("{COUNT_MAX}+ resolved incidents"), String::new()),
         };

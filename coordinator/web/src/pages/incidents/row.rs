@@ -49,16 +49,23 @@ impl IncidentRow {
 
 /// The reason, followed by the affected regions if several voted.
 fn why(incident: &Incident, directory: &Resources) -> String {
-    let (reason, named) = (incident.current_reason(), &incident.named);
-    if named.is_empty() || !has_quorum(incident) {
+    let (reason, affected_regions) = (incident.current_reason(), &incident.affected_regions);
+    if affected_regions.is_empty() || !has_quorum(incident) {
         return reason.to_string();
     }
     let regions = incident
         .current_evidence()
         .map_or(&[][..], |it| &it.regions);
-    if regions.len() > 1 && regions.iter().all(|it| named.contains(&it.region)) {
+    if regions.len() > 1
+        && regions
+            .iter()
+            .all(|it| affected_regions.contains(&it.region))
+    {
         return format!("{reason} — all regions");
     }
-    let names: Vec<String> = named.iter().map(|it| directory.display_name(it)).collect();
+    let names: Vec<String> = affected_regions
+        .iter()
+        .map(|it| directory.display_name(it))
+        .collect();
     format!("{reason} — {}", names.join(", "))
 }

@@ -6,7 +6,7 @@ use vigilmon_api::api::Viewer;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 use vigilmon_common::time_input::{InvalidTimeInput, TimeInput};
-use vigilmon_common::uptime::LATELY;
+use vigilmon_common::uptime::UPTIME_PERIODS;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::IncidentStatus::{Acknowledged, Open, Resolved};
@@ -111,7 +111,7 @@ impl View {
     pub(super) fn request(&self, now: Time, problems: &mut Problems) -> v1::ListIncidentsRequest {
         let labels = parse_labels(&self.label, problems);
         let statuses = choose("state", &self.state, &STATES, problems).unwrap_or_default();
-        let period = choose("period", &self.period, &LATELY, problems);
+        let period = choose("period", &self.period, &UPTIME_PERIODS, problems);
         let zone = time_zone(&self.tz);
         let since = parse_time("since", &self.since, 0, &zone, problems);
         // The last day is included.

@@ -17,7 +17,7 @@ use vigilmon_api::api::{ApiError, Editor, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::objective::Relabeling;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
 use vigilmon_proto::{convert, v1};
@@ -276,7 +276,7 @@ impl BulkPage {
             count => format!(
                 "{} {}",
                 batch.action.imperative(),
-                counted(count, "monitor")
+                pluralize(count, "monitor")
             ),
         };
         let consequences = match batch.action {

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use vigilmon_api::api::{DeliveryPlace, DeliveryResult, RequiredRole, Viewer};
+use vigilmon_api::api::{DeliveryCursor, DeliveryResult, RequiredRole, Viewer};
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::time::Time;
 
@@ -67,7 +67,7 @@ async fn has_delivery(ctx: &Viewer, channels: &[Channel]) -> bool {
     for channel in channels {
         // The overview must work while the store does not.
         let attempts = ctx
-            .deliveries(channel, DeliveryPlace::END, DELIVERIES_MAX)
+            .deliveries(channel, DeliveryCursor::END, DELIVERIES_MAX)
             .await;
         if attempts.is_ok_and(|all| all.iter().any(|it| it.result == DeliveryResult::Sent)) {
             return true;

@@ -16,11 +16,11 @@ use vigilmon_common::decide::{RegionView, Status, View, detection_time, quorum_a
 use vigilmon_common::matcher::label_texts;
 use vigilmon_common::monitor::{Monitor, display_target};
 use vigilmon_common::name::Region;
-use vigilmon_common::notify::unheard::unheard;
+use vigilmon_common::notify::unrouted::unrouted;
 use vigilmon_common::objective::Relabeling;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::phrase::{split_awaited_votes, split_notes, with_notes};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::time::Time;
 use vigilmon_common::{certificate, duration};
@@ -224,7 +224,7 @@ async fn build_page(
         .await?
         .take(monitor.id);
     let readings = ctx.readings().read().get(&monitor.id).copied();
-    let uptimes = ctx.uptime_lately(&[monitor.id]);
+    let uptimes = ctx.recent_uptimes(&[monitor.id]);
     let silences = Silences::active(ctx, Some(monitor.into()));
     let next_maintenance = NextMaintenance::of(ctx, monitor.into());
     let recipients = recipients(ctx, monitor.id);
@@ -245,7 +245,7 @@ async fn build_page(
     let settings = settings.map(|(key, value)| (layout::label(key), value));
     let is_failing = |one: &&RegionResult| {
         let mut regions = view.regions.iter();
-        regions.any(|it| it.region == one.region && vote(it.standing) == "down")
+        regions.any(|it| it.region == one.region && vote(it.vote_state) == "down")
     };
     let failing = results.iter().filter(is_failing);
     // The incidents of a custom period are cached, and the latest ones may have changed since.
@@ -274,7 +274,7 @@ async fn build_page(
         failure: FailedResponse::of(monitor, failing.clone()),
         steps: LatestSteps::of(failing.chain(&results), &directory),
         recipients,
-        is_unrouted: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
+        is_unrouted: !unrouted([monitor.into()], &ctx.routing()).names.is_empty(),
         incident: view.incident.map(|id| id.to_string()),
         rule,
         quorum_advice: quorum_advice(spec, Some(&view))
@@ -328,7 +328,7 @@ async fn results(ctx: &Viewer, monitor: &Monitor, now: Time) -> api::Result<Vec<
 /// The reason for the status, in one line.
 fn why(view: &View, results: &[RegionResult], directory: &Resources) -> String {
     let has_quorum = view.regions.len() > 1;
-    if view.regions.iter().any(|it| vote(it.standing) == "down") {
+    if view.regions.iter().any(|it| vote(it.vote_state) == "down") {
         let failures = rows::why(view, &|region: &Region| directory.display_name(region));
         return match has_quorum {
             true if has_disagreement(view, results) => {
@@ -341,7 +341,7 @@ fn why(view: &View, results: &[RegionResult], directory: &Resources) -> String {
             false => failures,
         };
     }
-    let is_unanimous = view.regions.iter().all(|it| vote(it.standing) == "up");
+    let is_unanimous = view.regions.iter().all(|it| vote(it.vote_state) == "up");
     match (view.status, view.reason.is_empty()) {
         (_, false) => with_notes(split_notes(&view.reason).0, status_reason(view)),
         (Status::Paused, true) => "checks are paused until you resume the monitor".to_owned(),
@@ -354,7 +354,7 @@ fn why(view: &View, results: &[RegionResult], directory: &Resources) -> String {
 fn has_disagreement(view: &View, results: &[RegionResult]) -> bool {
     let votes_up = |region: &Region| {
         let mut regions = view.regions.iter();
-        regions.any(|it| it.region == *region && vote(it.standing) == "up")
+        regions.any(|it| it.region == *region && vote(it.vote_state) == "up")
     };
     let mut agents = BTreeSet::new();
     let mut latest = results.iter().filter(|it| agents.insert(it.result.agent));
@@ -373,12 +373,12 @@ fn regions(
     for one in results {
         by_region.entry(&one.region).or_default().push(&one.result);
     }
-    let longest = results.iter().map(|one| one.result.took).max();
+    let longest = results.iter().map(|one| one.result.duration).max();
     let longest = longest.unwrap_or_default();
     let row = |region: &RegionView| {
         let own = by_region.get(&region.region).map_or(&[][..], Vec::as_slice);
         RegionRow {
-            vote: vote(region.standing),
+            vote: vote(region.vote_state),
             name: directory.display_name(&region.region),
             summary: region_summary(region),
             seen: region.age.map(|age| HtmlTime::ago(now - age)),

@@ -4,7 +4,7 @@ use askama::Template;
 use axum::extract::State;
 use vigilmon_api::api::{Operator, Viewer};
 use vigilmon_common::decide::{Status, StatusSummary};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 
 use self::controls::Controls;
 use self::heartbeat_rows::HeartbeatRows;
@@ -178,7 +178,7 @@ fn heartbeat_verdict(
         return None;
     };
     if *down > 0 && *missed > 0 {
-        let (down, missed) = (counted(*down, "monitor"), counted(*missed, "heartbeat"));
+        let (down, missed) = (pluralize(*down, "monitor"), pluralize(*missed, "heartbeat"));
         return Some(("down", format!("{down} and {missed} are down")));
     }
     let total: usize = counts.iter().sum();

@@ -10,7 +10,7 @@ use vigilmon_api::api::{Resources, Viewer};
 use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Region;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 
 use super::overview::rows::why;
 use super::overview::{OverviewQuery, STATUSES, label, rank};
@@ -252,8 +252,8 @@ fn verdict(entries: &[Entry<'_>], is_filtered: bool, failing: &str) -> (State, S
         ((monitors, _), (heartbeats @ 1.., _)) if worst.is_problem() => {
             format!(
                 "{} and {} are",
-                counted(monitors, "monitor"),
-                counted(heartbeats, "heartbeat")
+                pluralize(monitors, "monitor"),
+                pluralize(heartbeats, "heartbeat")
             )
         }
         ((count, total), _) => count_phrase(count, total, &format!("{matching}monitor")),

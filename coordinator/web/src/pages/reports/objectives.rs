@@ -3,8 +3,8 @@
 use askama::Template;
 use axum::extract::{Form, Path, State};
 use vigilmon_api::api::{self, Editor, Viewer};
-use vigilmon_common::objective::{Budget, Figures, Objective, Window};
-use vigilmon_common::plural::counted;
+use vigilmon_common::objective::{Budget, Objective, ObjectiveStats, Window};
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::MARK_EVERY;
 use vigilmon_common::uptime::report::{Month, RETENTION};
@@ -57,8 +57,13 @@ struct Row {
 }
 
 impl Row {
-    fn of(objective: &Objective, figures: &Figures, month: Option<Month>, now: Time) -> Self {
-        let Figures {
+    fn of(
+        objective: &Objective,
+        figures: &ObjectiveStats,
+        month: Option<Month>,
+        now: Time,
+    ) -> Self {
+        let ObjectiveStats {
             period,
             uptime,
             budget,
@@ -77,7 +82,7 @@ impl Row {
                 &[filter, ("since", &since), ("until", &until), ("tz", tz)],
             )
         };
-        let mut members = format!("{} with {labels}", counted(figures.members, "member"));
+        let mut members = format!("{} with {labels}", pluralize(figures.members, "member"));
         if figures.inactive_members > 0 {
             members += &format!(", {} inactive", figures.inactive_members);
         }
@@ -103,7 +108,7 @@ impl Row {
             report,
             members,
             window: match (month, objective.window) {
-                (None, Window::Days(days)) => counted(days as usize, "day"),
+                (None, Window::Days(days)) => pluralize(days as usize, "day"),
                 _ => shown_month.days().0.strftime("%B").to_string(),
             },
             target: objective.target.to_string(),

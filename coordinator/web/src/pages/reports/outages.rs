@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use vigilmon_api::api::uptime::Report;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::uptime::{CountedOutage, Span};
 
 use crate::pages::components::format::format_duration;
@@ -45,7 +45,7 @@ impl OutageTable {
         Self {
             rows: outages.listed.iter().filter_map(row).collect(),
             omitted: (outages.omitted > 0).then(|| {
-                let count = counted(outages.omitted, "later outage");
+                let count = pluralize(outages.omitted, "later outage");
                 let down = format_duration(outages.omitted_down);
                 format!("Not listed: {count} with {down} of downtime.")
             }),

@@ -7,7 +7,7 @@ use askama::Template;
 use axum::extract::State;
 use vigilmon_api::api;
 use vigilmon_api::api::{Operator, Viewer};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_proto::v1::{self, FindingLevel};
 
@@ -74,12 +74,12 @@ impl Report {
         let count = |level: &str| rows.iter().filter(|row| row.level == level).count();
         let summary = match (count("failure"), count("warning")) {
             (0, 0) => "No problems found".to_owned(),
-            (0, warnings) => counted(warnings, "warning"),
-            (failures, 0) => counted(failures, "failure"),
+            (0, warnings) => pluralize(warnings, "warning"),
+            (failures, 0) => pluralize(failures, "failure"),
             (failures, warnings) => format!(
                 "{} and {}",
-                counted(failures, "failure"),
-                counted(warnings, "warning")
+                pluralize(failures, "failure"),
+                pluralize(warnings, "warning")
             ),
         };
         Ok(Self {

@@ -46,7 +46,7 @@ static LAYOUT: Layout = Layout {
                 field_layout("logo", "Logo").hint("SVG or PNG, up to 100 kB."),
                 field_layout("accent", "Accent color")
                     .example("#1f5f8b")
-                    .colour()
+                    .color()
                     .hint("Background color of the header. The title is black or white, whichever contrasts more."),
                 field_layout("website", "Website")
                     .example("https://example.com")

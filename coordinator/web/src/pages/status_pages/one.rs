@@ -7,11 +7,11 @@ use url::Url;
 use vigilmon_api::api;
 use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_api::texts::Texts;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::status_page::notice::{Affected, Notice};
 use vigilmon_common::status_page::{Component, Inactivity, Language, PostStatus, StatusPage};
 
-use super::past::{self, Paging};
+use super::paging::{self, Paging};
 use super::posts::{EditForm, NoticeRow, PostForm, needs_title};
 use super::{LIST, Row, backdated};
 use crate::pages::components::format::HtmlTime;
@@ -125,7 +125,7 @@ pub(super) fn respond(
     let row = Row::of(ctx, &one);
     let notices = details.notices(&one.posts).into_iter();
     let (open, resolved): (Vec<_>, Vec<_>) = notices.partition(Notice::is_open);
-    let (past, paging) = past::page(&resolved, at);
+    let (past, paging) = paging::page(&resolved, at);
     let [open, past] = [&open, past].map(|it| NoticeRow::all(&one, &details, it, &row.url));
     post_form.select_notice(&details, &one.posts);
     post_form.preselect_status(&open);
@@ -136,7 +136,7 @@ pub(super) fn respond(
     let remaining: u32 = queue.pending.iter().map(|it| it.remaining).sum();
     let sends_emails = one.page.subscriptions && !is_backdated;
     let submit_label = match sends_emails && has_smtp && subscribers > 0 {
-        true => format!("Post and email {}", counted(subscribers, "subscriber")),
+        true => format!("Post and email {}", pluralize(subscribers, "subscriber")),
         false => "Post".to_owned(),
     };
     let affected = details.affected(&one.posts);
@@ -238,9 +238,9 @@ fn entries(ctx: &Viewer, page: &StatusPage, affected: &Affected) -> Vec<Entry> {
             status: status.map_or("unknown", |one| match one.inactivity {
                 Some(Inactivity::Paused) => "paused",
                 Some(Inactivity::NeverPinged) => "new",
-                None => one.standing.status.as_str(),
+                None => one.status.status.as_str(),
             }),
-            since: status.map(|one| HtmlTime::ongoing(one.standing.since)),
+            since: status.map(|one| HtmlTime::ongoing(one.status.since)),
         })
     };
     let components = page.components();

@@ -18,7 +18,7 @@ use vigilmon_proto::v1;
 use super::backdated::{self, TimeField};
 use super::one::respond;
 use super::post_links::{notice_form_path, notice_query};
-use super::{LIST, past, path};
+use super::{LIST, paging, path};
 use crate::pages::components::format::HtmlTime;
 use crate::pages::components::params::Params;
 use crate::pages::forms::fields::{FormValues, format_problem};
@@ -53,7 +53,7 @@ impl NoticeRow {
         let page = path(one.page.id);
         let row = |notice: &Notice<'_>| {
             let (title, latest) = (notice.title.unwrap_or_default(), notice.latest());
-            let newest = Some(latest.number).filter(|number| *number == one.page.posted);
+            let newest = Some(latest.number).filter(|number| *number == one.page.last_post_number);
             Self {
                 number: notice.number,
                 title: title.to_owned(),
@@ -346,7 +346,7 @@ pub(crate) async fn remove(
     let mut resolved = details.notices(&one.posts);
     resolved.retain(|it| !it.is_open());
     // The notices of this page stay in view, so that the next post of one can be deleted.
-    let (page, paging) = past::page(&resolved, number);
+    let (page, paging) = paging::page(&resolved, number);
     let mut others = page
         .iter()
         .flat_map(|it| &it.posts)
@@ -384,7 +384,7 @@ fn post_path(ctx: &Viewer, before: &PublicPage, number: u64) -> String {
             .find(|it| it.posts.iter().any(|post| post.number == number));
         match notice {
             Some(notice) => notice_query(notice.number, notice.current.status),
-            None => past::page(&resolved, number).1.own,
+            None => paging::page(&resolved, number).1.own,
         }
     });
     format!("{}{}#post-{number}", path(id), query.unwrap_or_default())

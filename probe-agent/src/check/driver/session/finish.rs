@@ -18,7 +18,7 @@ use crate::check::failure::Failure;
 use crate::check::pause::RunResult;
 use crate::check::trace::Phase;
 use crate::check::transport::tls;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// The maximum time for closing a connection.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -29,8 +29,8 @@ impl Session<'_> {
     pub(in crate::check::driver) async fn finish(
         &mut self,
         ran: RunResult<Result<(), Failure>>,
-    ) -> Checked {
-        let took = self.latency.unwrap_or_else(|| self.watch.elapsed());
+    ) -> CheckOutput {
+        let duration = self.latency.unwrap_or_else(|| self.watch.elapsed());
         self.record_first_byte();
         if matches!(ran.done, Some(Ok(()))) && self.trace.phase() == Phase::Transfer {
             self.record_transfer();
@@ -51,11 +51,11 @@ impl Session<'_> {
             .trace
             .conclude(RunResult { done, paused }, self.timeout)
         {
-            Ok(()) => Checked {
-                took: Some(took),
+            Ok(()) => CheckOutput {
+                duration: Some(duration),
                 ..self
                     .trace
-                    .to_checked(assertion::judge_latency(self.target.options, took))
+                    .to_checked(assertion::evaluate_latency(self.target.options, duration))
             },
             Err(checked) => *checked,
         };

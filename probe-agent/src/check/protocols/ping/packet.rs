@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn an_error_belongs_to_the_quoted_request_unless_it_is_truncated_or_a_redirect() {
-        let at = clock::by_timers();
+        let at = clock::tokio_now();
         let cases: [(IpAddr, IpAddr, u8, u8); 2] = [
             (V4.into(), Ipv4Addr::LOCALHOST.into(), 3, 5),
             (V6.into(), Ipv6Addr::LOCALHOST.into(), 1, 137),

@@ -133,7 +133,7 @@ pub(super) async fn receive(socket: &UdpSocket) -> io::Result<Response> {
     let mut buffer = [0; packet::RESPONSE_MAX];
     loop {
         let (length, from) = socket.recv_from(&mut buffer).await?;
-        if let Some(response) = packet::parse(&buffer[..length], from.ip(), clock::by_timers()) {
+        if let Some(response) = packet::parse(&buffer[..length], from.ip(), clock::tokio_now()) {
             return Ok(response);
         }
     }

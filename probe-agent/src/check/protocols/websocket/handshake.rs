@@ -171,7 +171,7 @@ fn rejection(session: &Session<'_>, response: &Response) -> (String, String) {
             let location = session.trace.secrets.url_like(&location);
             format!("WebSocket checks do not follow redirects; the server redirects to {location}")
         }
-        (400, _) if !session.is_tls() && status_hint::asks_for_tls(&response.rest) => {
+        (400, _) if !session.is_tls() && status_hint::requests_tls(&response.rest) => {
             ENABLE_TLS.to_owned()
         }
         (401, _) => "check the credentials: --basic, --bearer or --header (in an edit, use \

@@ -5,7 +5,7 @@ use tokio::net::TcpSocket;
 
 use super::*;
 use crate::check::pause;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 fn ips(list: &[&str]) -> Vec<IpAddr> {
     list.iter().map(|ip| ip.parse().unwrap()).collect()
@@ -99,7 +99,7 @@ fn the_most_significant_failure_is_kept() {
 
 /// A check whose attempts end as `ends` specifies: `r` is refused, `u` is unreachable and `d` is dropped.
 /// The first address is IPv6, and the others are IPv4.
-async fn dual_stack(ends: &str) -> Checked {
+async fn dual_stack(ends: &str) -> CheckOutput {
     let all = ips(&["2001:db8::9", "192.0.2.9", "192.0.2.10"][..ends.len()]);
     let attempt = async |address: SocketAddr| -> Result<(), Failure> {
         let index = all.iter().position(|it| *it == address.ip()).unwrap();
@@ -118,7 +118,7 @@ async fn dual_stack(ends: &str) -> Checked {
     let (mut trace, timeout) = (Trace::begin(), Duration::from_secs(3));
     trace.enter(Phase::Connect);
     let connecting = Box::pin(first(all.clone(), 443, &policy, attempt, &mut trace));
-    let ran = pause::until(clock::by_timers() + timeout, timeout, connecting).await;
+    let ran = pause::until(clock::tokio_now() + timeout, timeout, connecting).await;
     *trace.conclude(ran, timeout).unwrap_err()
 }
 

@@ -35,7 +35,7 @@ impl Resolver {
         time_limit: Duration,
     ) -> Result<Vec<IpAddr>, Failure> {
         connect::permitted(vec![server.address.ip()], policy)?;
-        let deadline = clock::by_timers() + time_limit;
+        let deadline = clock::tokio_now() + time_limit;
         let query = |record| lookup(self, server, host, record, deadline);
         let families = self.families(family, Some(policy), time_limit);
         let (v6, v4) = families.query(query).await;

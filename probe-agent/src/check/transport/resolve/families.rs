@@ -43,7 +43,7 @@ impl Resolver {
             wanted,
             resolver: self,
             policy,
-            deadline: clock::by_timers() + (time_limit - time_limit / 10),
+            deadline: clock::tokio_now() + (time_limit - time_limit / 10),
         }
     }
 }
@@ -65,7 +65,7 @@ impl Families<'_> {
             found = &mut v6 => {
                 let first = found.as_deref().unwrap_or_default();
                 // A lost A answer must leave a healthy IPv6 host time to respond.
-                let remaining = self.deadline.saturating_duration_since(clock::by_timers());
+                let remaining = self.deadline.saturating_duration_since(clock::tokio_now());
                 let other = self.second(first, v4, delay.max(A_DELAY.min(remaining * 2 / 3))).await;
                 (found, other)
             }
@@ -86,7 +86,7 @@ impl Families<'_> {
         if first.is_empty() {
             return lookup.await;
         }
-        let soon = self.deadline.min(clock::by_timers() + delay);
+        let soon = self.deadline.min(clock::tokio_now() + delay);
         let mut found = timeout_at(soon, &mut lookup).await;
         // A route lookup costs system calls, so it is made only for a late response.
         if found.is_err() && !first.iter().any(|&ip| self.is_usable(ip)) {

@@ -31,7 +31,7 @@ impl Resolver {
         resolver: ResolverId,
         deadline: Instant,
     ) -> Liveness<'_> {
-        let now = clock::by_timers();
+        let now = clock::tokio_now();
         Liveness {
             resolver,
             refusals: &self.refusals,

@@ -33,7 +33,7 @@ impl<'a> Lookup<'a> {
     pub(super) fn new(config: &'a DnsConfig, time_limit: Duration) -> Self {
         Self {
             config,
-            started: clock::by_timers(),
+            started: clock::tokio_now(),
             time_limit,
             sent: Mutex::default(),
         }
@@ -79,7 +79,7 @@ impl<'a> Lookup<'a> {
                 let pending = (0..first).filter(|&it| answers[it].is_none());
                 negative_due = pending.map(|it| self.awaited_until(it, record)).max();
                 if let Some(answer) =
-                    answers[first].take_if(|_| negative_due <= Some(clock::by_timers()))
+                    answers[first].take_if(|_| negative_due <= Some(clock::tokio_now()))
                 {
                     return answer;
                 }
@@ -118,7 +118,7 @@ impl<'a> Lookup<'a> {
 
     fn send(&self, index: usize, name: &Name, record: RecordType) -> (Instant, Arc<Query>) {
         let (key, server) = ((index, record, name.clone()), &self.config.servers[index]);
-        let start = || (clock::by_timers(), server.query(name, record));
+        let start = || (clock::tokio_now(), server.query(name, record));
         self.sent().entry(key).or_insert_with(start).clone()
     }
 

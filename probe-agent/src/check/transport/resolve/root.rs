@@ -51,7 +51,7 @@ pub(super) struct Refusals(Mutex<HashMap<ResolverId, Instant>>);
 impl Refusals {
     pub(super) fn record(&self, resolver: ResolverId) {
         let mut refused_at = self.lock();
-        if refused_at.insert(resolver, clock::by_timers()).is_none() {
+        if refused_at.insert(resolver, clock::tokio_now()).is_none() {
             refused_at.retain(|_, at| is_recent(*at));
         }
     }
@@ -71,7 +71,7 @@ impl Refusals {
 }
 
 fn is_recent(at: Instant) -> bool {
-    clock::by_timers() < at + REFUSAL_WINDOW
+    clock::tokio_now() < at + REFUSAL_WINDOW
 }
 
 #[cfg(test)]

@@ -378,7 +378,7 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
     let spec = support::spec("http://api.example.com/", HttpDraft::default());
     for millis in [100, 1000, 3000, 5000, 10_000, 30_000] {
         let timeout = Duration::from_millis(millis);
-        let started = clock::by_timers();
+        let started = clock::tokio_now();
         let checked = checker.check_once(&spec, timeout).await;
         let (code, text) = support::inconclusive(&checked);
         assert_eq!(code, ReasonCode::AgentResolver, "{timeout:?}");
@@ -386,8 +386,11 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
             text, "the agent's DNS resolver did not respond",
             "{timeout:?}"
         );
-        let took = clock::by_timers() - started;
-        assert!(took < timeout - timeout / 20, "{took:?} of {timeout:?}");
+        let duration = clock::tokio_now() - started;
+        assert!(
+            duration < timeout - timeout / 20,
+            "{duration:?} of {timeout:?}"
+        );
     }
 }
 

@@ -16,7 +16,7 @@ use vigilmon_runtime::clock::SystemClock;
 
 use super::certificate::{ca_name, display_name, period, read};
 use super::handshake_error::CERTIFICATE_REQUIRED;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// The statuses with which servers and proxies reject a client certificate.
 const REJECTING_STATUSES: [u16; 5] = [400, 401, 403, 495, 496];
@@ -43,7 +43,7 @@ impl ClientAuth {
     }
 
     /// Adds the state of the client certificate to a failure that it may have caused.
-    pub(in crate::check) fn explain(&self, checked: &mut Checked) {
+    pub(in crate::check) fn explain(&self, checked: &mut CheckOutput) {
         let (Outcome::Down(reason), Some(seen)) = (&mut checked.outcome, &mut checked.observation)
         else {
             return;

@@ -8,7 +8,7 @@ use rustls::crypto::CryptoProvider;
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::{self, PemObject};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use vigilmon_model::monitor::{ClientCertificate, OwnCertificates};
+use vigilmon_model::monitor::{ClientCertificate, CustomCertificates};
 use vigilmon_model::outcome::ReasonCode;
 
 use super::trust::Trust;
@@ -28,7 +28,7 @@ pub(super) struct MonitorTls {
 
 /// Parsed settings, keyed by their PEM source.
 #[derive(Default)]
-pub(super) struct Cache(Mutex<HashMap<OwnCertificates, MonitorTls>>);
+pub(super) struct Cache(Mutex<HashMap<CustomCertificates, MonitorTls>>);
 
 impl fmt::Debug for Cache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -39,7 +39,11 @@ impl fmt::Debug for Cache {
 
 impl Cache {
     /// Parses a monitor's certificates, unless they are cached. `store` is the agent's trust store.
-    pub(super) fn read(&self, own: &OwnCertificates, store: &Trust) -> Result<MonitorTls, Failure> {
+    pub(super) fn read(
+        &self,
+        own: &CustomCertificates,
+        store: &Trust,
+    ) -> Result<MonitorTls, Failure> {
         if own.is_empty() {
             return Ok(MonitorTls::default());
         }
@@ -60,7 +64,7 @@ impl Cache {
     }
 }
 
-fn read(own: &OwnCertificates, store: &Trust) -> Result<MonitorTls, &'static str> {
+fn read(own: &CustomCertificates, store: &Trust) -> Result<MonitorTls, &'static str> {
     let authorities = own.authorities.as_deref().map(certificates).transpose()?;
     let trust = authorities.map(|authorities| Arc::new(store.for_monitor(authorities)));
     let client = own.client.as_ref();

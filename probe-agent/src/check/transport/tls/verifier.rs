@@ -21,7 +21,7 @@ use crate::check::failure::Failure;
 pub(super) struct Verifier {
     trust: Arc<Trust>,
     insecure: bool,
-    any_name: bool,
+    accepts_any_host: bool,
     /// The server's certificate, whether or not it was accepted.
     pub(super) leaf: OnceLock<CertificateDer<'static>>,
     pub(super) earliest: OnceLock<Earliest>,
@@ -30,11 +30,11 @@ pub(super) struct Verifier {
 }
 
 impl Verifier {
-    pub(super) fn new(trust: &Arc<Trust>, insecure: bool, any_name: bool) -> Self {
+    pub(super) fn new(trust: &Arc<Trust>, insecure: bool, accepts_any_host: bool) -> Self {
         Self {
             trust: Arc::clone(trust),
             insecure,
-            any_name,
+            accepts_any_host,
             leaf: OnceLock::new(),
             earliest: OnceLock::new(),
             listed: OnceLock::new(),
@@ -122,7 +122,7 @@ impl ServerCertVerifier for Verifier {
         let earliest = if self.insecure {
             certificate::validity(leaf).map(|validity| Earliest { validity, ca: None })
         } else {
-            let name = (!self.any_name).then_some(server_name);
+            let name = (!self.accepts_any_host).then_some(server_name);
             let verified = self.trust.verify(leaf, intermediates, name, now);
             let (earliest, listed) = verified.map_err(|rejection| {
                 if let Some(expired) = rejection.expired {

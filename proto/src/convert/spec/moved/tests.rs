@@ -1,4 +1,4 @@
-use vigilmon_common::monitor::Known;
+use vigilmon_common::monitor::ValidationContext;
 use vigilmon_common::name::Region;
 
 use super::*;
@@ -14,9 +14,9 @@ fn spec(kind: WireKind) -> v1::MonitorSpec {
 
 fn store(kind: WireKind) -> MonitorSpec {
     let regions = [Region::parse("eu-west").unwrap()];
-    let known = Known {
+    let known = ValidationContext {
         regions: Some(&regions),
-        ..Known::default()
+        ..ValidationContext::default()
     };
     let draft = draft_from_wire("shop", &spec(kind)).unwrap();
     draft.check(&known).unwrap()

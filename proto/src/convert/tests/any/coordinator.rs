@@ -6,7 +6,8 @@ use proptest::prelude::*;
 use vigilmon_common::id::{AgentId, Epoch, SessionId};
 use vigilmon_common::session::assignment::Delta;
 use vigilmon_common::session::messages::{
-    Ack, CheckNow, CloseReason, CoordinatorMessage, Refused, RefusedWhy, Sync, Target, Welcome,
+    Ack, CheckNow, CloseReason, CoordinatorMessage, RejectedResult, ResultRejectionReason, Sync,
+    Target, Welcome,
 };
 
 use super::super::SENT;
@@ -23,7 +24,7 @@ fn welcome() -> impl Strategy<Value = Welcome> {
                 agent: AgentId::from_bytes(agent),
                 protocol,
                 credits,
-                pulse: Duration::from_millis(keepalive),
+                keepalive_interval: Duration::from_millis(keepalive),
                 epoch: Epoch::from_bytes(epoch),
                 sync,
                 scope,
@@ -53,26 +54,26 @@ fn check_now() -> impl Strategy<Value = CheckNow> {
         any::<bool>(),
     )
         .prop_map(
-            |(nonce, count, spacing, delay, timeout, what, answer)| CheckNow {
+            |(nonce, count, spacing, delay, timeout, what, returns_results)| CheckNow {
                 nonce,
                 count,
                 spacing,
                 delay,
                 timeout,
-                what,
-                answer,
+                target: what,
+                returns_results,
             },
         )
 }
 
 fn ack() -> impl Strategy<Value = Ack> {
     let why = proptest::sample::select(vec![
-        RefusedWhy::MonitorGone,
-        RefusedWhy::TooOld,
-        RefusedWhy::ClockOff,
-        RefusedWhy::Invalid,
+        ResultRejectionReason::MonitorGone,
+        ResultRejectionReason::TooOld,
+        ResultRejectionReason::ClockOff,
+        ResultRejectionReason::Invalid,
     ]);
-    let refused = (0..1000_u64, why).prop_map(|(seq, why)| Refused { seq, why });
+    let refused = (0..1000_u64, why).prop_map(|(seq, why)| RejectedResult { seq, reason: why });
     (1000..u64::MAX, vec(refused, 0..4), any::<u32>()).prop_map(|(seq, refused, credits)| Ack {
         seq,
         refused,
@@ -110,9 +111,13 @@ pub(in crate::convert::tests) fn coordinator_message() -> impl Strategy<Value = 
         }),
         check_now().prop_map(CoordinatorMessage::CheckNow),
         ack().prop_map(CoordinatorMessage::Ack),
-        Just(CoordinatorMessage::Pulse { clock: SENT }),
-        (any::<u64>(), vec(monitor(), 0..4))
-            .prop_map(|(ask, monitors)| CoordinatorMessage::AskSummary { ask, monitors }),
+        Just(CoordinatorMessage::Keepalive { clock: SENT }),
+        (any::<u64>(), vec(monitor(), 0..4)).prop_map(|(request_id, monitors)| {
+            CoordinatorMessage::RequestSummary {
+                request_id,
+                monitors,
+            }
+        }),
         (ms(), why).prop_map(|(window, why)| CoordinatorMessage::GoAway { window, why }),
     ]
 }

@@ -45,7 +45,7 @@ fn accounts_sessions_and_links_survive_a_crash_a_restore_and_a_copy() {
     up.start_again(&embedded);
     assert_intact(&up);
 
-    let file = up.folder().join("backup");
+    let file = up.directory().join("backup");
     cli.ok(&["backup", file.to_str().unwrap()]);
     let backup = String::from_utf8_lossy(&fs::read(&file).unwrap()).into_owned();
     let cookie = dev.cookie_header();

@@ -75,7 +75,7 @@ fn an_edit_warns_once_about_an_override_that_lacks_a_new_channel_of_its_member()
     ok(&cli, "on-call override primary --to b-phone --for 7d");
     let warning = "overrides omit new channels of their members: b-call (override 1 of primary)";
     let exported = ok(&cli, "export");
-    let file = up.folder().join("members.yaml");
+    let file = up.directory().join("members.yaml");
     std::fs::write(&file, exported.replace("- b-phone\n", "- b-call+b-phone\n")).unwrap();
     let plan = cli.run(&["diff", "-f", file.to_str().unwrap()]);
     let plan = words(&(plan.out + &plan.err)).join(" ");

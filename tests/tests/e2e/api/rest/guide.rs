@@ -74,7 +74,7 @@ fn the_examples_work_in_order_and_print_what_is_shown() {
         }
     }
 
-    assert!(reader.folder().join("vigilmon.backup").exists());
+    assert!(reader.directory().join("vigilmon.backup").exists());
     // Only the loop that tests routed channels notifies this one, which is in an escalation step.
     wait_for_row(&rest, "/channels/phone/deliveries");
     assert_eq!(listed_routes(), openapi_routes(&up));

@@ -11,7 +11,7 @@ use vigilmon_tests::up::{Options, Up};
 fn start(monitors: Vec<Value>, heartbeats: Vec<Value>) -> (Up, Rest) {
     let up = Up::start(&Options::coordinator().embedded());
     let regions = [json!({"name": "eu"})];
-    let file = up.folder().join("vigilmon.yaml");
+    let file = up.directory().join("vigilmon.yaml");
     let config = json!({"regions": regions, "monitors": monitors, "heartbeats": heartbeats});
     fs::write(&file, config.to_string()).unwrap();
     up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);

@@ -54,12 +54,12 @@ fn events_resume_after_a_restart_and_a_backup_restores() {
 
     let backup = rest.get("/backup");
     assert_eq!(backup.headers["content-type"], "application/octet-stream");
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("backup");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("backup");
     fs::write(&file, backup.bytes).unwrap();
-    let (code, output) = restore(&file, &folder.path().join("data"), Some(&up.data()));
+    let (code, output) = restore(&file, &directory.path().join("data"), Some(&up.data()));
     assert_eq!(code, 0, "{output}");
-    let second = Up::start_in(folder, &options.embedded());
+    let second = Up::start_in(directory, &options.embedded());
     let restored = Rest::new(&second.url(""), rest.token());
     assert_eq!(restored.get("/heartbeats").data(200)[1]["name"], "second");
 

@@ -447,8 +447,8 @@ fn no_list_is_downloaded_for_a_monitors_own_trust_or_proxy_or_from_a_denied_addr
         .args([fixture.up.authority()])
         .env("VIGILMON_AGENT_TOKEN", token["token"].as_str().unwrap())
         .env("SSL_CERT_FILE", pki.path("root.pem"))
-        .folder(fixture.up.folder())
-        .start(&fixture.up.folder().join("agent-strict.log"));
+        .directory(fixture.up.directory())
+        .start(&fixture.up.directory().join("agent-strict.log"));
     let strict = ["--regions", "strict"];
     let mut servers = Vec::new();
     for (name, ca, repository, flags) in [

@@ -65,8 +65,8 @@ fn a_copy_differs_only_as_documented() {
     let sample = include_str!("every_key.yaml").replace("${SINK}", &sink.url());
     let options = Options::coordinator().smtp(&mail);
     let (original, copy) = (Up::start(&options), Up::start(&options));
-    authority.issue(original.folder(), |_| {});
-    fs::write(original.folder().join("ca.pem"), authority.pem()).unwrap();
+    authority.issue(original.directory(), |_| {});
+    fs::write(original.directory().join("ca.pem"), authority.pem()).unwrap();
     let applied = apply(&original, &sample);
     assert_eq!(applied.code, 0, "{applied:#?}");
 
@@ -100,7 +100,7 @@ fn a_copy_differs_only_as_documented() {
     assert_eq!(compared, total);
 
     // The API masks secrets, but a plan compares them.
-    let file = original.folder().join("input.yaml");
+    let file = original.directory().join("input.yaml");
     let plan = copy
         .cli()
         .ok(&["apply", "--dry-run", "-f", file.to_str().unwrap()]);

@@ -170,8 +170,8 @@ fn assert_agreement(
     let is_expected = |it: &&str| it.contains("without a record") || it.contains("prefers IPv6");
     let warnings = imported.warnings();
     assert!(warnings.iter().all(is_expected), "{}", imported.stderr);
-    let folder = TempDir::new().unwrap();
-    let file = folder.path().join("vigilmon.yaml");
+    let directory = TempDir::new().unwrap();
+    let file = directory.path().join("vigilmon.yaml");
     fs::write(&file, &imported.yaml).unwrap();
     cli.ok(&["apply", "-f", file.to_str().unwrap()]);
     let monitors = cli.rows(&["monitor", "list"]);
@@ -266,11 +266,11 @@ fn http_cases([plain, trusted, untrusted, closed]: [u16; 4], silent: &Target) ->
 
 #[test]
 fn imported_monitors_agree_with_the_exporter_on_every_verdict() {
-    let folder = TempDir::new().unwrap();
+    let root = TempDir::new().unwrap();
     // nginx reads the certificates without privileges.
-    fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    fs::set_permissions(root.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let issue = |authority: &Authority, name: &str| {
-        let directory = folder.path().join(name);
+        let directory = root.path().join(name);
         fs::create_dir(&directory).unwrap();
         authority.issue(&directory, |certificate| {
             let name = rcgen::SanType::DnsName("shop.example.com".try_into().unwrap());
@@ -309,7 +309,7 @@ fn imported_monitors_agree_with_the_exporter_on_every_verdict() {
         HealthServer::start(Some(&identities[0])),
     );
 
-    let ca_file = folder.path().join("ca.pem");
+    let ca_file = root.path().join("ca.pem");
     let smtp_ca = fs::read_to_string(smtp.authority().unwrap()).unwrap();
     fs::write(&ca_file, format!("{}{smtp_ca}", authority.pem())).unwrap();
     let exporter = Exporter::start(MODULES, &ca_file);
@@ -361,8 +361,8 @@ fn imported_monitors_agree_with_the_exporter_on_every_verdict() {
 #[test]
 fn imported_ping_monitors_agree_with_the_exporter() {
     let modules = "modules: {icmp: {prober: icmp}, impatient: {prober: icmp, timeout: 500ms}}";
-    let folder = TempDir::new().unwrap();
-    let network = Network::of(&MACHINES, &folder.path().join("log"));
+    let directory = TempDir::new().unwrap();
+    let network = Network::of(&MACHINES, &directory.path().join("log"));
     let machine = Machine::start(&network, &[]);
     let within = network.enter(MACHINES[0]);
     let exporter = Exporter::start_within(modules, &within);

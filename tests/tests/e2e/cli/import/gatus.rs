@@ -96,7 +96,7 @@ fn imported_endpoints_keep_their_verdicts_and_recipients() {
     let imported = super::import("gatus", &[("config.yaml", &config)]);
 
     let up = Up::start(&Options::new());
-    std::fs::write(up.folder().join("imported.yaml"), &imported.yaml).unwrap();
+    std::fs::write(up.directory().join("imported.yaml"), &imported.yaml).unwrap();
     let cli = up
         .cli()
         .env("LOUD", "true")
@@ -173,7 +173,7 @@ fn imported_suites_keep_their_verdicts_and_hide_their_credentials() {
     let api = Mock::start(items);
     let imported = super::import("gatus", &[("config.yaml", SUITE)]);
     let up = Up::start(&Options::new());
-    std::fs::write(up.folder().join("imported.yaml"), &imported.yaml).unwrap();
+    std::fs::write(up.directory().join("imported.yaml"), &imported.yaml).unwrap();
     let cli = up
         .cli()
         .env("API", api.url("").trim_end_matches('/'))

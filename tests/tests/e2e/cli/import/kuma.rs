@@ -120,7 +120,7 @@ fn imported_kuma_monitors_keep_their_verdicts_recipients_and_push_urls() {
 
     let up = Up::start(&Options::new());
     let cli = up.cli();
-    let file = up.folder().join("imported.yaml");
+    let file = up.directory().join("imported.yaml");
     fs::write(&file, yaml).unwrap();
     cli.ok(&["apply", "-f", file.to_str().unwrap()]);
     Visitor::new(&up)

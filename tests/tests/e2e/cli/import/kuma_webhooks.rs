@@ -29,7 +29,7 @@ fn imported_kuma_webhooks_keep_their_bodies() {
     });
     let imported = super::import("uptime-kuma", &[("backup.json", &backup.to_string())]);
     let up = Up::start(&Options::new());
-    let file = up.folder().join("imported.yaml");
+    let file = up.directory().join("imported.yaml");
     fs::write(&file, &imported.yaml).unwrap();
     up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
 

@@ -62,7 +62,7 @@ status-website: {{name: Acme status}}
     assert!(warnings[0].contains("no channel"), "{}", imported.stderr);
 
     let up = Up::start(&Options::new());
-    let file = up.folder().join("imported.yaml");
+    let file = up.directory().join("imported.yaml");
     fs::write(&file, &imported.yaml).unwrap();
     let cli = up.cli().env("SITE", &format!("http://{address}"));
     let cli = cli.env("KEY", "k1");

@@ -177,7 +177,7 @@ fn a_replacement_is_reported_and_removing_it_lets_apply_restore_the_original() {
     let prune = latest(&site.cli);
     site.ping_by_slug();
     site.ok(&site.add("api"));
-    let file = site.up.folder().join("team.json");
+    let file = site.up.directory().join("team.json");
     std::fs::write(&file, site.file(&NAMES).to_string()).unwrap();
     let diff = site.cli.run(&words("diff -f team.json")).err;
     // The second `apply` changes nothing.

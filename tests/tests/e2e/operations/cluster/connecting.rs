@@ -15,10 +15,15 @@ use vigilmon_tests::{ports, wait};
 use super::{ClusterFixture, assert_contains_all, curl};
 use crate::fixture::WAIT_TIMEOUT;
 
-/// Asserts that a coordinator in `folder` exits with `code`, and logs all `parts` but no password.
+/// Asserts that a coordinator in `directory` exits with `code`, and logs all `parts` but no password.
 #[track_caller]
-pub(super) fn assert_startup_fails(folder: &Path, arguments: &[&str], code: i32, parts: &[&str]) {
-    let mut process = launch_in(folder, &Options::coordinator().args(arguments));
+pub(super) fn assert_startup_fails(
+    directory: &Path,
+    arguments: &[&str],
+    code: i32,
+    parts: &[&str],
+) {
+    let mut process = launch_in(directory, &Options::coordinator().args(arguments));
     assert_eq!(process.wait(WAIT_TIMEOUT).code(), Some(code));
     assert_contains_all(&process.log(), parts);
     assert!(!process.log().contains("hunter"));
@@ -26,7 +31,7 @@ pub(super) fn assert_startup_fails(folder: &Path, arguments: &[&str], code: i32,
 
 #[test]
 fn a_permanent_error_aborts_startup_with_the_fix() {
-    let (postgres, folder) = (Postgres::start(), tempfile::tempdir().unwrap());
+    let (postgres, directory) = (Postgres::start(), tempfile::tempdir().unwrap());
     postgres.sql("CREATE ROLE mon LOGIN PASSWORD 'hunter2'");
     let url = |password: &str, rest: &str| {
         format!(
@@ -35,7 +40,7 @@ fn a_permanent_error_aborts_startup_with_the_fix() {
         )
     };
     let fails = |url: &str, remedy: &str| {
-        assert_startup_fails(folder.path(), &["--store", url], 1, &[remedy])
+        assert_startup_fails(directory.path(), &["--store", url], 1, &[remedy])
     };
     let good = url("hunter2", "postgres");
 
@@ -43,16 +48,16 @@ fn a_permanent_error_aborts_startup_with_the_fix() {
         (good.replacen("postgres", "mysql", 1), "postgres://"),
         (format!("{good}?pool=5"), "`pool`"),
     ] {
-        assert_startup_fails(folder.path(), &["--store", &invalid_url], 2, &[part]);
+        assert_startup_fails(directory.path(), &["--store", &invalid_url], 2, &[part]);
         assert_startup_fails(
-            folder.path(),
+            directory.path(),
             &["--store", &invalid_url, "--check-config"],
             2,
             &[part],
         );
     }
     assert_startup_fails(
-        folder.path(),
+        directory.path(),
         &["--store-file", &good, "--advertise", "0.0.0.0:1"],
         2,
         &["not a file", "--advertise"],
@@ -81,21 +86,21 @@ fn a_permanent_error_aborts_startup_with_the_fix() {
 fn missing_or_mismatched_keys_are_rejected_without_creating_any() {
     let database = Database::create();
     let (cluster, url) = (Cluster::start(&database.url(), 1), database.url());
-    let (folder, files) = (
+    let (directory, files) = (
         tempfile::tempdir().unwrap(),
         ["secret.key", "ca.pem", "ca.key"],
     );
-    assert_startup_fails(folder.path(), &["--store", &url], 1, &files);
+    assert_startup_fails(directory.path(), &["--store", &url], 1, &files);
     assert!(
         !files
             .iter()
-            .any(|file| folder.path().join("data").join(file).exists())
+            .any(|file| directory.path().join("data").join(file).exists())
     );
 
     let other = Up::start(&Options::coordinator());
     for foreign_file in files.map(Some).into_iter().chain([None]) {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("data");
         fs::create_dir(&data).unwrap();
         for file in files {
             let from = if foreign_file == Some(file) {
@@ -106,8 +111,10 @@ fn missing_or_mismatched_keys_are_rejected_without_creating_any() {
             fs::copy(from.join(file), data.join(file)).unwrap();
         }
         match foreign_file {
-            Some(_) => assert_startup_fails(folder.path(), &["--store", &url], 1, &files),
-            None => Up::start_in(folder, &Options::coordinator().args(&["--store", &url])).stop(),
+            Some(_) => assert_startup_fails(directory.path(), &["--store", &url], 1, &files),
+            None => {
+                Up::start_in(directory, &Options::coordinator().args(&["--store", &url])).stop()
+            }
         }
     }
 }
@@ -121,13 +128,13 @@ fn coordinators_wait_for_an_empty_database_and_set_it_up_together() {
     let [file, keys] = ["url", "keys"].map(|name| shared.path().join(name).display().to_string());
     fs::write(&file, format!("\u{feff}{}\r\n", postgres.url())).unwrap();
     let mut nodes = [(); 3].map(|()| {
-        let (folder, http) = (
+        let (directory, http) = (
             tempfile::tempdir().unwrap(),
             format!("127.0.0.1:{}", ports::free()),
         );
         let options =
             Options::coordinator().args(&["--store-file", &file, "--keys", &keys, "--http", &http]);
-        (launch_in(folder.path(), &options), http, folder)
+        (launch_in(directory.path(), &options), http, directory)
     });
     let mut wait_for_readiness_text = |expected: &str| {
         for (process, http, _) in &mut nodes {
@@ -147,9 +154,9 @@ fn coordinators_wait_for_an_empty_database_and_set_it_up_together() {
 
 #[test]
 fn each_sslmode_verifies_what_it_promises() {
-    let (authority, folder) = (Authority::new(), tempfile::tempdir().unwrap());
+    let (authority, directory) = (Authority::new(), tempfile::tempdir().unwrap());
     let [ours, other, keys] = ["ours.pem", "other.pem", "keys"]
-        .map(|name| folder.path().join(name).display().to_string());
+        .map(|name| directory.path().join(name).display().to_string());
     fs::write(&ours, authority.pem()).unwrap();
     fs::write(&other, Authority::new().pem()).unwrap();
     let postgres = Postgres::start_with(|data| {
@@ -188,7 +195,7 @@ fn each_sslmode_verifies_what_it_promises() {
         );
         let arguments = ["--store", &url, "--keys", &keys];
         if let Some(remedy) = remedy {
-            assert_startup_fails(folder.path(), &arguments, 1, &[remedy]);
+            assert_startup_fails(directory.path(), &arguments, 1, &[remedy]);
             continue;
         }
         let mut up = Up::start(&Options::coordinator().args(&arguments));
@@ -206,22 +213,22 @@ fn assert_connects(url: &str, keys: &Path) {
 
 #[test]
 fn a_socket_directory_with_a_port_connects() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let postgres = Postgres::start_with(|data| {
         let rules = "local all app trust\nhost all app all trust\n";
         fs::write(data.join("pg_hba.conf"), rules).unwrap();
         String::new()
     });
-    let directory = postgres
+    let sockets = postgres
         .sql("SHOW unix_socket_directories")
         .replace('/', "%2F");
-    let url = format!("postgres://app@{directory}:{}/postgres", postgres.port());
-    assert_connects(&url, &folder.path().join("keys"));
+    let url = format!("postgres://app@{sockets}:{}/postgres", postgres.port());
+    assert_connects(&url, &directory.path().join("keys"));
 }
 
 #[test]
 fn only_optional_tls_falls_back_to_plaintext_for_a_hostnossl_rule() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let postgres = Postgres::start_with(|data| {
         Authority::new().issue(data, |_| {});
         fs::write(data.join("pg_hba.conf"), "hostnossl all app all trust\n").unwrap();
@@ -231,7 +238,7 @@ fn only_optional_tls_falls_back_to_plaintext_for_a_hostnossl_rule() {
     for mode in ["allow", "prefer"] {
         assert_connects(
             &format!("{url}?sslmode={mode}"),
-            &folder.path().join("keys"),
+            &directory.path().join("keys"),
         );
     }
     for (query, remedy) in [
@@ -241,7 +248,7 @@ fn only_optional_tls_falls_back_to_plaintext_for_a_hostnossl_rule() {
         ("dbname=none", "CREATE DATABASE"),
     ] {
         assert_startup_fails(
-            folder.path(),
+            directory.path(),
             &["--store", &format!("{url}?{query}")],
             1,
             &[remedy],
@@ -251,8 +258,8 @@ fn only_optional_tls_falls_back_to_plaintext_for_a_hostnossl_rule() {
 
 #[test]
 fn certificates_created_as_in_the_postgresql_manual_are_accepted() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = |name: &str| folder.path().join(name).display().to_string();
+    let directory = tempfile::tempdir().unwrap();
+    let file = |name: &str| directory.path().join(name).display().to_string();
     // Before OpenSSL 3.2, `x509 -req` creates X.509 version 1 certificates.
     for arguments in [
         "req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -keyout ca.key -out ca.pem",
@@ -264,7 +271,7 @@ fn certificates_created_as_in_the_postgresql_manual_are_accepted() {
         let mut openssl = Command::new(vigilmon_tests::programs::system("openssl"));
         let output = openssl
             .args(arguments.split(' '))
-            .current_dir(folder.path())
+            .current_dir(directory.path())
             .output()
             .unwrap();
         assert!(output.status.success(), "{output:?}");
@@ -292,9 +299,9 @@ fn certificates_created_as_in_the_postgresql_manual_are_accepted() {
                 file(key)
             )
         };
-        assert_connects(&url("mon.key"), &folder.path().join("keys"));
+        assert_connects(&url("mon.key"), &directory.path().join("keys"));
         assert_startup_fails(
-            folder.path(),
+            directory.path(),
             &["--store", &url("ca.key")],
             2,
             &["matching private key"],
@@ -315,7 +322,7 @@ fn transaction_pooling_is_supported() {
 
 #[test]
 fn a_version_that_cannot_read_the_state_exits_without_raising_the_format() {
-    let (database, folder) = (Database::create(), tempfile::tempdir().unwrap());
+    let (database, directory) = (Database::create(), tempfile::tempdir().unwrap());
     let mut cluster = Cluster::start(&database.url(), 1);
     super::add_job(&cluster.nodes[0].cli(), "damaged-job", "1h");
     let format = || database.sql("SELECT format FROM vigilmon.leader");
@@ -328,7 +335,7 @@ fn a_version_that_cannot_read_the_state_exits_without_raising_the_format() {
     let (url, keys) = (database.url(), cluster.keys().display().to_string());
     let assert_exits = || {
         assert_startup_fails(
-            folder.path(),
+            directory.path(),
             &["--store", &url, "--keys", &keys],
             1,
             &["keep the previous version", "heartbeat"],
@@ -346,8 +353,9 @@ fn a_version_that_cannot_read_the_state_exits_without_raising_the_format() {
 
 #[test]
 fn a_rotated_password_and_ca_are_read_after_a_database_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let [ca, file] = ["ca.pem", "url"].map(|name| folder.path().join(name).display().to_string());
+    let directory = tempfile::tempdir().unwrap();
+    let [ca, file] =
+        ["ca.pem", "url"].map(|name| directory.path().join(name).display().to_string());
     let rotate_ca = |data: &Path| {
         let authority = Authority::new();
         authority.issue(data, |_| {});

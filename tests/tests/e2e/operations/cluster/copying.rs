@@ -77,16 +77,16 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
                 &back.path().join("data").to_string_lossy(),
             )
             .replace("/var/lib/vigilmon", &data.to_string_lossy())
-            .replace("/etc/vigilmon", &reader.folder().to_string_lossy())
+            .replace("/etc/vigilmon", &reader.directory().to_string_lossy())
     };
-    let folders = [
+    let directories = [
         fixture.up.data(),
-        reader.folder().join("b"),
-        reader.folder().join("c"),
+        reader.directory().join("b"),
+        reader.directory().join("c"),
     ];
-    digest(&reader.types(&here(copy_in, &folders[0])));
-    reader.types(&here(keys, &folders[0]));
-    let nodes = folders.each_ref().map(|data| {
+    digest(&reader.types(&here(copy_in, &directories[0])));
+    reader.types(&here(keys, &directories[0]));
+    let nodes = directories.each_ref().map(|data| {
         let [http, grpc] = [(); 2].map(|()| format!("127.0.0.1:{}", ports::free()));
         // The webhook is on this machine, and `doctor` fails if it cannot be reached.
         let start = format!("exec {} --allow-net 127.0.0.0/8", start.trim_end());
@@ -102,17 +102,17 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
         });
         node
     });
-    for data in &folders {
+    for data in &directories {
         assert_contains_all(
             &reader.types(&here(inspect, data)),
             &["leader", "standby", "cluster"],
         );
         assert_eq!(
-            past(&Cli::new(&data.join("context.toml"), reader.folder())),
+            past(&Cli::new(&data.join("context.toml"), reader.directory())),
             before
         );
     }
-    let copy_out = here(copy_out, &folders[0]);
+    let copy_out = here(copy_out, &directories[0]);
     assert_contains_all(&reader.run("sh", &["-c", &copy_out]).err, &["is in use"]);
     for mut node in nodes.into_iter().rev() {
         node.signal(Signal::TERM);
@@ -153,7 +153,7 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
     up.stop();
     other.stop();
     assert_startup_fails(
-        up.folder(),
+        up.directory(),
         &["--store", &url],
         1,
         &["vigilmon-coordinator copy"],
@@ -163,20 +163,20 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
     copy(&others, &url, &others, 0);
     assert_contains_all(&copy(&data, &url, &data, 1), &["is not empty"]);
     database.sql("UPDATE vigilmon.leader SET status = 'copying'");
-    assert_startup_fails(other.folder(), &["--store", &url], 1, &["run it again"]);
+    assert_startup_fails(other.directory(), &["--store", &url], 1, &["run it again"]);
     copy(&others, &url, &others, 0);
     database.sql("UPDATE vigilmon.leader SET status = 'copying'");
     assert_startup_fails(
-        up.folder(),
+        up.directory(),
         &["--keys", "mistyped"],
         1,
         &["secret.key, ca.pem or ca.key is missing"],
     );
 
     let first_copy = copy(&data, &url, &data, 0);
-    assert_startup_fails(up.folder(), &[], 1, &["start with --store"]);
+    assert_startup_fails(up.directory(), &[], 1, &["start with --store"]);
     assert_startup_fails(
-        up.folder(),
+        up.directory(),
         &["--store", &Database::create().url()],
         1,
         &["it is empty"],
@@ -188,7 +188,7 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
     );
     assert_eq!(digest(&copy(&url, "new", &data, 0)), digest(&first_copy));
     assert_startup_fails(
-        up.folder(),
+        up.directory(),
         &["--store", &url],
         1,
         &["was copied to a data directory"],

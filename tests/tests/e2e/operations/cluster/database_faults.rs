@@ -83,12 +83,12 @@ fn a_coordinator_does_not_start_while_two_servers_accept_writes() {
     let mut cluster = Cluster::start(&url, 1);
     replica.sql("SELECT pg_promote()");
 
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let error = [
         "more than one server accepts writes",
         "stop the former primary",
     ];
-    assert_startup_fails(folder.path(), &["--store", &url], 1, &error);
+    assert_startup_fails(directory.path(), &["--store", &url], 1, &error);
 
     // The running coordinator reconnects to the server that it was using.
     let backends = "FROM pg_stat_activity WHERE application_name = 'vigilmon'";

@@ -32,7 +32,7 @@ fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
     assert_contains_all(&curl(&["-I", &ping]), &["200 OK"]);
     assert_eq!(curl(&["--http1.0", "-H", "Host:", &ping]), "OK");
 
-    let jar = standby.folder().join("cookies").display().to_string();
+    let jar = standby.directory().join("cookies").display().to_string();
     let token = format!("token={}", standby.context()["token"].as_str().unwrap());
     let sign_in = |origin: &str| {
         curl(&[
@@ -201,7 +201,7 @@ fn a_version_that_does_not_know_the_format_never_leads() {
 /// Calls a gRPC method with an empty message. Returns the response headers, body and trailers.
 fn call(cluster: &Cluster, node: usize, method: &str, header: &str) -> String {
     let node = &cluster.nodes[node];
-    let message = node.folder().join("empty-message");
+    let message = node.directory().join("empty-message");
     std::fs::write(&message, [0; 5]).unwrap();
     curl(&[
         "-i",

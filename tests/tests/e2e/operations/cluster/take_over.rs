@@ -31,8 +31,8 @@ macro_rules! killed_at {
 killed_at! {
     killed_before_history_is_stored: "history-before-commit",
     killed_when_history_is_stored: "history-after-commit",
-    killed_between_storing_and_judging: "after-history",
-    killed_before_pings_are_judged: "after-pings",
+    killed_between_storing_and_evaluating: "after-history",
+    killed_before_pings_are_evaluated: "after-pings",
     killed_before_the_incident_is_committed: "before-commit",
     killed_before_the_state_is_written: "state-before-commit",
     killed_when_the_state_is_written: "state-after-commit",

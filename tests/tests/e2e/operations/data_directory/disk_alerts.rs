@@ -26,12 +26,12 @@ struct DiskFixture {
 
 impl DiskFixture {
     fn start(options: Options) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let mounted = folder.path().join("data");
+        let directory = tempfile::tempdir().unwrap();
+        let mounted = directory.path().join("data");
         fs::create_dir(&mounted).unwrap();
-        let disk = SmallDisk::mount(&mounted, SMALL_DISK_BYTES, &folder.path().join("disk"));
+        let disk = SmallDisk::mount(&mounted, SMALL_DISK_BYTES, &directory.path().join("disk"));
         let options = options.embedded().within(&disk.enter());
-        let up = Up::start_in(folder, &options);
+        let up = Up::start_in(directory, &options);
         let (cli, receiver) = (up.cli().within(&disk.enter()), Receiver::start());
         let (url, secret) = (receiver.url(HOOK), receiver::SECRET);
         run(
@@ -126,7 +126,7 @@ fn a_full_disk_is_notified_once_and_failures_are_listed_after_recovery() {
         system(&stopped).contains("monitoring has stopped"),
         "{stopped:?}"
     );
-    let mut restarted = launch_in(fixture.up.folder(), &fixture.options);
+    let mut restarted = launch_in(fixture.up.directory(), &fixture.options);
     assert!(!restarted.wait(WAIT_TIMEOUT).success());
     for behaviour in [Behaviour::status(503), Behaviour::healthy()] {
         site.behave(behaviour);

@@ -162,7 +162,7 @@ fn an_unwritable_volume_is_one_error_with_the_cause_the_uid_and_the_fix() {
         ] {
             let plan = Plan::new(programs::vigilmon(program)).within(&prefix);
             let plan = plan.args(arguments.split(' ')).args([&path]);
-            let output = plan.folder(volume.path()).command().output().unwrap();
+            let output = plan.directory(volume.path()).command().output().unwrap();
             let error = text(&output.stderr);
             assert_eq!(output.status.code(), Some(1), "{arguments}: {error}");
             assert_eq!(error.lines().count(), 1, "{arguments}: {error}");

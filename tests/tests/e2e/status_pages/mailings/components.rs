@@ -112,7 +112,7 @@ fn a_shared_member_fails_both_components_until_it_is_deleted() {
         &["Outage: API, Shop", "Several outages have ended: API, Shop"],
     );
     assert_eq!(statuses(&visitor), ["up", "up"]);
-    let file = acme.up.folder().join("export.yaml");
+    let file = acme.up.directory().join("export.yaml");
     std::fs::write(&file, ok(&acme.cli, "export")).unwrap();
     assert!(
         acme.cli
@@ -205,7 +205,7 @@ fn an_edit_never_moves_an_impact_to_another_component() {
     let (acme, visitor) = start(1);
     add_member(&acme, "private-c");
     set_entries(&acme, "private-a=API,private-b=Shop,private-c=Shop");
-    let file = acme.up.folder().join("export.yaml");
+    let file = acme.up.directory().join("export.yaml");
     std::fs::write(&file, ok(&acme.cli, "export")).unwrap();
     set_entries(&acme, "private-a=API,private-c=API,private-b=Shop");
     ok(&acme.cli, &format!("{POST} --down API"));

@@ -7,7 +7,7 @@ use super::*;
 const ADD: &str = "status-page subscribers acme --add @list.txt";
 
 fn write_list(up: &Up, text: &str) {
-    fs::write(up.folder().join("list.txt"), text).unwrap();
+    fs::write(up.directory().join("list.txt"), text).unwrap();
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn turning_subscriptions_off_warns_if_the_page_has_subscribers() {
     assert!(!stderr("status-page edit acme --title Shop").contains(WARNING));
 
     let file = "status_pages: [{name: acme, title: Acme, monitors: [job]}]";
-    fs::write(up.folder().join("page.yaml"), file).unwrap();
+    fs::write(up.directory().join("page.yaml"), file).unwrap();
     for line in [OFF, "diff -f page.yaml", "apply -f page.yaml"] {
         enable();
         let stderr = stderr(line);
@@ -144,7 +144,7 @@ fn a_list_is_added_completely_or_not_at_all() {
     write_list(&up, &addresses(10_000));
     let mut from_stdin = cli.command(&words(&format!("{LIST} --add -")));
     let added = from_stdin
-        .stdin(fs::File::open(up.folder().join("list.txt")).unwrap())
+        .stdin(fs::File::open(up.directory().join("list.txt")).unwrap())
         .output()
         .unwrap();
     assert_eq!(

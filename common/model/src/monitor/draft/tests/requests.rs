@@ -78,10 +78,10 @@ fn a_denied_address_is_rejected_during_validation() {
         );
     }
     let (regions, local) = (regions(), AddressPolicy::local());
-    let known = Known {
+    let known = ValidationContext {
         regions: Some(&regions),
         addresses: Some(&local),
-        ..Known::default()
+        ..ValidationContext::default()
     };
     assert!(url("http://localhost:8000/").check(&known).is_ok());
     assert!(url("http://169.254.169.254/").check(&known).is_err());

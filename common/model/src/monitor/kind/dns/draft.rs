@@ -8,8 +8,8 @@ use super::{
 };
 use crate::address::AddressPolicy;
 use crate::monitor::kind::address::{HostName, HostPort};
-use crate::monitor::kind::options::{self, IpFamily, OptionsDraft, SpeaksTls};
-use crate::problem::{InvalidWord, Problems};
+use crate::monitor::kind::options::{self, IpFamily, OptionsDraft, UsesTls};
+use crate::problem::{InvalidKeyword, Problems};
 use crate::redact;
 use crate::text::excerpt;
 
@@ -39,9 +39,7 @@ impl DnsDraft {
         let mut problems = Problems::none();
         let record = parse_or_default("record", self.record.as_deref(), &mut problems);
         let name = self.check_name(record, &mut problems);
-        let options = self
-            .options
-            .check(SpeaksTls::Never, addresses, &mut problems);
+        let options = self.options.check(UsesTls::Never, addresses, &mut problems);
         self.options
             .reject_resolver("use `server` instead", &mut problems);
         let (server, named_server) = self.check_server(options.ip, addresses, &mut problems);
@@ -174,12 +172,12 @@ fn named_server(text: &str) -> Option<HostPort> {
 /// Parses an enum field. Returns the default if it is absent, and `None` if it is invalid.
 fn parse_or_default<T>(field: &str, input: Option<&str>, problems: &mut Problems) -> Option<T>
 where
-    T: Default + std::str::FromStr<Err = InvalidWord>,
+    T: Default + std::str::FromStr<Err = InvalidKeyword>,
 {
     let Some(text) = input.filter(|text| !text.trim().is_empty()) else {
         return Some(T::default());
     };
-    let reject = |error: InvalidWord| problems.add(field, error.to_string(), "");
+    let reject = |error: InvalidKeyword| problems.add(field, error.to_string(), "");
     text.parse().map_err(reject).ok()
 }
 

@@ -1,6 +1,6 @@
 //! Reasons and hints that describe what a DNS server returned instead of the expected records.
 
-use super::{Answered, DnsSpec, ExpectedRecord, Rcode, Record};
+use super::{DnsResponse, DnsSpec, ExpectedRecord, Rcode, Record};
 use crate::outcome::REASON_TEXT_MAX;
 
 /// Maximum number of a referral's name servers in a reason.
@@ -11,7 +11,7 @@ const EXCERPT_LENGTH: usize = 44;
 
 impl DnsSpec {
     /// The reason for NXDOMAIN, which refers to the last name of a CNAME chain (RFC 6604).
-    pub(super) fn nonexistent(&self, response: &Answered) -> String {
+    pub(super) fn nonexistent(&self, response: &DnsResponse) -> String {
         let name = &self.name;
         match chain(response) {
             Some(chain) => format!("{name} is a CNAME to {chain}, which does not exist"),
@@ -20,7 +20,7 @@ impl DnsSpec {
     }
 
     /// The reason for NOERROR without a record of the requested type.
-    pub(super) fn no_records(&self, response: &Answered) -> String {
+    pub(super) fn no_records(&self, response: &DnsResponse) -> String {
         let Self { name, record, .. } = self;
         match chain(response) {
             Some(chain) if self.is_loop(response) => {
@@ -42,7 +42,7 @@ impl DnsSpec {
 
     /// The reason for an expected record that is missing. If the values are too long for a reason,
     /// it shows where the most similar record starts to differ.
-    pub(super) fn mismatch(&self, missing: &ExpectedRecord, response: &Answered) -> String {
+    pub(super) fn mismatch(&self, missing: &ExpectedRecord, response: &DnsResponse) -> String {
         let Self { name, record, .. } = self;
         let via = match response.aliases.last() {
             Some(target) if *record != Record::Cname => format!(" through a CNAME to {target}"),
@@ -71,7 +71,7 @@ impl DnsSpec {
     }
 
     /// The fix for a response that failed the check. Empty if the reason is sufficient.
-    pub(super) fn hint(&self, response: &Answered) -> String {
+    pub(super) fn hint(&self, response: &DnsResponse) -> String {
         if self.rcode != Rcode::NOERROR {
             return String::new();
         }
@@ -115,14 +115,14 @@ impl DnsSpec {
         }
     }
 
-    fn is_loop(&self, response: &Answered) -> bool {
+    fn is_loop(&self, response: &DnsResponse) -> bool {
         let split = response.aliases.split_last();
         split.is_some_and(|(last, earlier)| *last == self.name || earlier.contains(last))
     }
 }
 
 /// The end of the CNAME chain and how it was reached: `c.example (through b.example)`.
-fn chain(response: &Answered) -> Option<String> {
+fn chain(response: &DnsResponse) -> Option<String> {
     Some(match response.aliases.split_last()? {
         (last, []) => last.clone(),
         (last, earlier) => format!("{last} (through {})", earlier.join(", ")),

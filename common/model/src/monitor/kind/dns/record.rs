@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use url::Host;
 
-use crate::problem::InvalidWord;
+use crate::problem::InvalidKeyword;
 use crate::text::excerpt;
 
 crate::keyword_enum! {
@@ -82,9 +82,9 @@ impl Record {
 }
 
 impl FromStr for Record {
-    type Err = InvalidWord;
-    fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        Self::from_name(&text.trim().to_ascii_uppercase()).ok_or_else(|| InvalidWord {
+    type Err = InvalidKeyword;
+    fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
+        Self::from_name(&text.trim().to_ascii_uppercase()).ok_or_else(|| InvalidKeyword {
             value: excerpt(text),
             allowed: "A, AAAA, CAA, CNAME, MX, NS, PTR, SOA, SRV or TXT",
         })

@@ -24,12 +24,12 @@ fn validation_error(draft: &DnsDraft, policy: Option<&AddressPolicy>) -> String 
 }
 
 /// Builds a DNS response with an A record for each address.
-fn dns_response(rcode: Rcode, ips: &[&str]) -> Answered {
+fn dns_response(rcode: Rcode, ips: &[&str]) -> DnsResponse {
     let data = |ip: &&str| Data::answered(Record::A, vec![(*ip).to_owned()]);
-    Answered {
+    DnsResponse {
         rcode,
         records: ips.iter().map(data).collect(),
-        ..Answered::default()
+        ..DnsResponse::default()
     }
 }
 
@@ -132,9 +132,9 @@ fn the_server_must_be_an_allowed_address_of_the_selected_family() {
 
 #[test]
 fn a_response_is_evaluated_by_rcode_then_records_then_latency() {
-    let evaluate = |draft: &DnsDraft, answered: &Answered| {
+    let evaluate = |draft: &DnsDraft, answered: &DnsResponse| {
         let spec = draft.check(None).unwrap();
-        let outcome = spec.judge(answered, Duration::from_millis(20)).outcome;
+        let outcome = spec.evaluate(answered, Duration::from_millis(20)).outcome;
         outcome
             .reason()
             .map(|reason| (reason.code, reason.text.clone()))
@@ -233,7 +233,7 @@ fn assertions_are_listed_with_their_results() {
     let spec = dns_draft("example.com", "A", &["192.0.2.1", "192.0.2.2"])
         .check(None)
         .unwrap();
-    let verdict = spec.judge(
+    let verdict = spec.evaluate(
         &dns_response(Rcode::NOERROR, &["192.0.2.2"]),
         Duration::ZERO,
     );
@@ -295,10 +295,16 @@ fn a_server_can_be_a_hostname_which_needs_a_newer_agent() {
     ] {
         let spec = at(server).check(None).unwrap();
         assert_eq!(spec.target(), format!("example.com A @{shown}"));
-        assert_eq!(spec.needs(), ["dns", SERVER_HOSTNAME]);
+        assert_eq!(spec.required_capabilities(), ["dns", SERVER_HOSTNAME]);
         assert_eq!(at(shown).check(None), Ok(spec));
     }
-    assert_eq!(at("192.0.2.53").check(None).unwrap().needs(), ["dns"]);
+    assert_eq!(
+        at("192.0.2.53")
+            .check(None)
+            .unwrap()
+            .required_capabilities(),
+        ["dns"]
+    );
     for server in [
         "ns1:0",
         "ns1:",
@@ -322,11 +328,14 @@ fn the_reason_shows_where_a_long_record_differs() {
     let spec = dns_draft("s._domainkey.example.com", "TXT", &[&key("old")]);
     let records = ["v=spf1 -all".to_owned(), key("new"), "z".to_owned()];
     let records = records.map(|text| Data::answered(Record::Txt, vec![text]));
-    let response = Answered {
+    let response = DnsResponse {
         records: records.into(),
-        ..Answered::default()
+        ..DnsResponse::default()
     };
-    let verdict = spec.check(None).unwrap().judge(&response, Duration::ZERO);
+    let verdict = spec
+        .check(None)
+        .unwrap()
+        .evaluate(&response, Duration::ZERO);
     let text = &verdict.outcome.reason().unwrap().text;
     for part in ["at character 312 (expected `…A", "Aoldé", "Anewé", "é…`)"] {
         assert!(text.contains(part), "{part}: {text}");

@@ -13,7 +13,7 @@ use crate::address::AddressPolicy;
 use crate::assertion::JsonAssertion;
 use crate::certificate::ExpiryWarnings;
 use crate::monitor::StatusSet;
-use crate::monitor::kind::certificates::OwnCertificatesDraft;
+use crate::monitor::kind::certificates::CustomCertificatesDraft;
 use crate::monitor::kind::oauth::OAuthDraft;
 use crate::monitor::kind::web_url::{self, HTTP_SCHEMES, Schemes};
 use crate::monitor::kind::{CheckProxy, CustomResolver, MinValidity, OptionsDraft, options};
@@ -63,7 +63,7 @@ pub struct HttpDraft {
     pub cert_warn: Option<Vec<Duration>>,
     pub cert_min_validity: Option<Duration>,
     /// `--tls-ca`, `--client-cert`, `--client-key`.
-    pub own: OwnCertificatesDraft,
+    pub certificates: CustomCertificatesDraft,
 }
 
 impl std::fmt::Debug for HttpDraft {
@@ -86,7 +86,7 @@ impl HttpDraft {
             connect_to,
             cert_warn,
             cert_min_validity,
-            own,
+            certificates: own,
             resolver,
         } = options;
         Self {
@@ -97,7 +97,7 @@ impl HttpDraft {
             connect_to,
             cert_warn,
             cert_min_validity,
-            own,
+            certificates: own,
             resolver,
             ..Self::default()
         }
@@ -133,7 +133,7 @@ impl HttpDraft {
             options::latency(self.max_latency, degraded, &mut problems);
         spec.cert_warn =
             ExpiryWarnings::check("cert_warn", self.cert_warn.as_deref(), &mut problems);
-        spec.own = self.own.check(&mut problems);
+        spec.certificates = self.certificates.check(&mut problems);
         spec.extras = self.check_extras(&spec, addresses, &mut problems).boxed();
         if spec.method.is_head() && spec.reads_body() {
             let message = "HEAD responses have no body, but an assertion checks the body";

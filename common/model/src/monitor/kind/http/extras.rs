@@ -40,8 +40,8 @@ impl HttpExtras {
         (self != NONE).then(|| Box::new(self))
     }
 
-    pub(super) fn needs(&self) -> impl Iterator<Item = &'static str> + use<> {
-        let needs = [
+    pub(super) fn required_capabilities(&self) -> impl Iterator<Item = &'static str> + use<> {
+        let required_capabilities = [
             self.resolver.map(|_| resolver::CAPABILITY),
             self.proxy.as_ref().map(|_| proxy::CAPABILITY),
             self.not_matches.first().map(|_| super::NOT_MATCHES),
@@ -49,7 +49,7 @@ impl HttpExtras {
             self.cert_min_validity
                 .map(|_| min_validity::CERTIFICATE_CAPABILITY),
         ];
-        needs.into_iter().flatten()
+        required_capabilities.into_iter().flatten()
     }
 
     /// Uses the tags from 60 on.

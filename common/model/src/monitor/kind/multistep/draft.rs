@@ -271,7 +271,7 @@ impl StepDraft {
         if is_placeholder(text) {
             return Some(scope.base.clone());
         }
-        if let Some((at, unseen)) = Lookalike::first_unseen(text) {
+        if let Some((at, unseen)) = Lookalike::first_invisible(text) {
             let message = format!("the URL contains {unseen} at position {}", at + 1);
             problems.add("url", message, unseen.remedy());
             return None;

@@ -103,7 +103,7 @@ struct Cached {
     token: Secret,
     until: Duration,
     /// Until when a 403 is not attributed to this token.
-    kept_until: Duration,
+    refresh_suppressed_until: Duration,
 }
 
 impl TokenCache {
@@ -120,7 +120,7 @@ impl TokenCache {
         *self.lock() = Some(Cached {
             token: token.value.clone(),
             until: requested_at.saturating_add(token.reuse_for),
-            kept_until: Duration::ZERO,
+            refresh_suppressed_until: Duration::ZERO,
         });
     }
 
@@ -129,16 +129,18 @@ impl TokenCache {
         self.lock().take_if(|cached| cached.token == *rejected);
     }
 
-    /// Prevents a 403 from replacing the token before `until`. See [`Self::is_kept`].
-    pub fn keep_until(&self, until: Duration) {
+    /// Prevents a 403 from replacing the token before `until`. See [`Self::is_refresh_suppressed`].
+    pub fn suppress_refresh_until(&self, until: Duration) {
         if let Some(cached) = &mut *self.lock() {
-            cached.kept_until = until;
+            cached.refresh_suppressed_until = until;
         }
     }
 
     #[must_use]
-    pub fn is_kept(&self, now: Duration) -> bool {
-        self.lock().as_ref().is_some_and(|it| now < it.kept_until)
+    pub fn is_refresh_suppressed(&self, now: Duration) -> bool {
+        self.lock()
+            .as_ref()
+            .is_some_and(|it| now < it.refresh_suppressed_until)
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Cached>> {

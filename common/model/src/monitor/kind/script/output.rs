@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 
 use super::ScriptSpec;
-use crate::assertion::judge_latency;
+use crate::assertion::evaluate_latency;
 use crate::duration;
 use crate::outcome::{Outcome, REASON_TEXT_MAX, Reason, ReasonCode};
 use crate::redact::SentSecrets;
@@ -87,11 +87,11 @@ impl ScriptSpec {
     pub fn evaluate(
         &self,
         exit: Exit,
-        took: Duration,
+        duration: Duration,
         stdout: &Output,
         stderr: &Output,
     ) -> (Outcome, Option<Box<Observation>>) {
-        let latency = judge_latency(&self.options, took).outcome;
+        let latency = evaluate_latency(&self.options, duration).outcome;
         if exit == Exit::Code(0) && latency == Outcome::Up {
             return (Outcome::Up, None);
         }

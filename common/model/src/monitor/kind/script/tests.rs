@@ -1,5 +1,5 @@
 use super::*;
-use crate::monitor::{Kind, Known, MonitorDraft, MovedSecrets};
+use crate::monitor::{Kind, MonitorDraft, MovedSecrets, ValidationContext};
 use crate::outcome::{Outcome, OutcomeKind, REASON_TEXT_MAX};
 use crate::result::EXCERPT_MAX;
 
@@ -215,9 +215,9 @@ fn the_name_and_every_parameter_determine_who_receives_the_password() {
 #[test]
 fn only_a_saved_monitor_must_list_regions() {
     let regions = ["lab".parse().unwrap()];
-    let known = Known {
+    let known = ValidationContext {
         regions: Some(&regions),
-        ..Known::default()
+        ..ValidationContext::default()
     };
     let mut monitor = MonitorDraft {
         name: Some("disk".to_owned()),

@@ -10,7 +10,7 @@ use percent_encoding::percent_decode_str;
 use super::{ENCODING_REMEDY, Invalid};
 use crate::monitor::SslMode;
 use crate::monitor::kind::address::tls_request::{TlsRequest, requested_mode};
-use crate::text::is_pasted;
+use crate::text::is_paste_artifact;
 
 /// The parts of a URL, not yet decoded.
 pub(super) struct Parts<'a> {
@@ -102,7 +102,7 @@ impl<'a> Parts<'a> {
 /// Removes whitespace and enclosing quotes. A quote at the end alone may belong to a password.
 fn trim(text: &str) -> &str {
     let text = text.trim_start_matches('\u{feff}').trim();
-    let is_wrapper = |c: char| is_pasted(c) || matches!(c, '<' | '>');
+    let is_wrapper = |c: char| is_paste_artifact(c) || matches!(c, '<' | '>');
     match text.starts_with(is_wrapper) {
         true => text.trim_matches(is_wrapper),
         false => text,

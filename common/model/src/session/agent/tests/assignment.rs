@@ -101,7 +101,10 @@ fn an_unsupported_check_type_is_rejected_but_stays_in_the_digest() {
     let effects = fixture.assign(&monitors, at(0));
     let change = change(&effects).unwrap();
     assert_eq!(change.upserts.len(), 1);
-    assert_eq!(change.rejects[0].why, RejectWhy::Unsupported);
+    assert_eq!(
+        change.rejects[0].reason,
+        MonitorRejectionReason::Unsupported
+    );
     assert_eq!(fixture.end.position(), Some(position(10, &monitors)));
 }
 
@@ -110,7 +113,7 @@ fn rejections_are_reported_again_in_every_session() {
     let mut fixture = Fixture::connected();
     let denied = Reject {
         monitor: monitor(1),
-        why: RejectWhy::AddressDenied,
+        reason: MonitorRejectionReason::AddressDenied,
         text: "127.0.0.1 is denied".to_owned(),
     };
     let position = fixture.end.position().unwrap();

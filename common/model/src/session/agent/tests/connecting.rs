@@ -75,9 +75,9 @@ fn the_agent_disconnects_after_missed_keepalives() {
     let keepalive = fixture.on(Input::Tick, at(5));
     assert!(matches!(
         &keepalive[..],
-        [Effect::Send(AgentMessage::Pulse(_))]
+        [Effect::Send(AgentMessage::Keepalive(_))]
     ));
-    fixture.receive(CoordinatorMessage::Pulse { clock: at(6) }, at(6));
+    fixture.receive(CoordinatorMessage::Keepalive { clock: at(6) }, at(6));
     assert!(
         !fixture
             .on(Input::Tick, at(20))
@@ -104,7 +104,7 @@ fn a_message_before_the_welcome_is_not_reported_as_a_timeout() {
     let mut fixture = Fixture::new(settings());
     fixture.on(Input::Tick, at(0));
     fixture.on(Input::Connected, at(0));
-    fixture.receive(CoordinatorMessage::Pulse { clock: at(1) }, at(1));
+    fixture.receive(CoordinatorMessage::Keepalive { clock: at(1) }, at(1));
     let reason = fixture.end.disconnect_reason();
     assert_eq!(reason, Some(DisconnectReason::UnexpectedMessage));
 }

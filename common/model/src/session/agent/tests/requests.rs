@@ -9,11 +9,11 @@ fn check_now(revision: u64, delay: Duration) -> CheckNow {
         spacing: Duration::from_secs(1),
         delay,
         timeout: None,
-        what: Target::Monitor {
+        target: Target::Monitor {
             monitor: monitor(1),
             revision,
         },
-        answer: false,
+        returns_results: false,
     }
 }
 
@@ -48,14 +48,14 @@ fn a_request_is_deferred_until_its_revision_arrives() {
 #[test]
 fn a_waiting_caller_gets_an_error_if_the_check_cannot_run() {
     let mut request = check_now(0, Duration::ZERO);
-    request.answer = true;
-    request.what = Target::Inline(None);
+    request.returns_results = true;
+    request.target = Target::Inline(None);
     let effects = Fixture::connected().receive(CoordinatorMessage::CheckNow(request), at(1));
     assert!(matches!(
         &effects[..],
-        [Effect::Send(AgentMessage::Answer {
+        [Effect::Send(AgentMessage::CheckResponse {
             nonce: 7,
-            answer: Err(_)
+            response: Err(_)
         })]
     ));
 }
@@ -76,8 +76,8 @@ fn the_summary_has_the_newest_result_its_streak_and_the_result_before_it() {
     for (started, outcome) in outcomes {
         fixture.produce(1, outcome, at(started));
     }
-    let request = CoordinatorMessage::AskSummary {
-        ask: 4,
+    let request = CoordinatorMessage::RequestSummary {
+        request_id: 4,
         monitors: vec![monitor(1), monitor(2)],
     };
     let effects = fixture.receive(request, at(4));
@@ -85,7 +85,7 @@ fn the_summary_has_the_newest_result_its_streak_and_the_result_before_it() {
         Effect::Send(AgentMessage::Summary {
             entries,
             last: true,
-            ask: 4,
+            request_id: 4,
         }),
     ] = &effects[..]
     else {
@@ -95,7 +95,7 @@ fn the_summary_has_the_newest_result_its_streak_and_the_result_before_it() {
         panic!("{entries:?}")
     };
     assert_eq!(entry.outcome, down());
-    assert_eq!((entry.age.as_secs(), entry.run_length), (1, 2));
+    assert_eq!((entry.age.as_secs(), entry.streak_length), (1, 2));
     assert_eq!(entry.run_age.as_secs(), 2);
     assert_eq!(entry.other_age.map(|age| age.as_secs()), Some(3));
 }
@@ -111,7 +111,7 @@ fn a_failure_after_ten_minutes_without_results_starts_a_new_streak() {
         let now = at(2 + absence);
         fixture.produce(1, down(), now);
         let entry = &fixture.end.summaries.entries(&[], now)[0];
-        assert_eq!((entry.run_length, entry.run_age.as_secs()), expected);
+        assert_eq!((entry.streak_length, entry.run_age.as_secs()), expected);
     }
 }
 

@@ -15,7 +15,7 @@ fn changed_outcomes_are_sent_immediately_and_others_are_batched() {
     assert_eq!(batches(&fixture.on(Input::Tick, at(3))), [(3, 1)]);
     assert_eq!(batches(&fixture.produce(1, Outcome::Up, at(4))), [(4, 1)]);
     let mut on_demand = result(1, Outcome::Up, at(4));
-    on_demand.run = Run::Asked { nonce: 7, n: 0 };
+    on_demand.run = Run::OnDemand { nonce: 7, n: 0 };
     assert_eq!(
         batches(&fixture.on(Input::Produced(on_demand), at(4))),
         [(5, 1)]
@@ -178,7 +178,7 @@ fn acked_results_are_kept_for_five_minutes_only() {
     fixture.produce(1, down(), at(1));
     fixture.ack(1, at(2));
     for now in (10..300).step_by(10) {
-        fixture.receive(CoordinatorMessage::Pulse { clock: at(now) }, at(now));
+        fixture.receive(CoordinatorMessage::Keepalive { clock: at(now) }, at(now));
     }
     fixture.produce(1, Outcome::Up, at(302));
     fixture.ack(2, at(302));
@@ -198,9 +198,9 @@ fn a_rejected_result_is_never_resent() {
     let mut fixture = Fixture::connected();
     fixture.produce(1, down(), at(1));
     let mut rejecting = ack(1, 4096);
-    rejecting.refused.push(Refused {
+    rejecting.refused.push(RejectedResult {
         seq: 1,
-        why: RefusedWhy::ClockOff,
+        reason: ResultRejectionReason::ClockOff,
     });
     fixture.receive(CoordinatorMessage::Ack(rejecting), at(2));
     fixture.disconnect(at(3));
@@ -242,7 +242,7 @@ fn an_overflow_drops_the_oldest_successes_and_reports_a_gap() {
     let [gap] = &gaps[..] else {
         panic!("expected one gap with the retained failure: {gaps:?}")
     };
-    assert_eq!((gap.monitor, gap.why), (monitor(1), GapReason::Overflow));
+    assert_eq!((gap.monitor, gap.reason), (monitor(1), GapReason::Overflow));
     assert_eq!((gap.from, gap.count), (at(2), fixture.end.dropped()));
 }
 
@@ -254,7 +254,7 @@ fn a_gap_in_flight_is_resent_after_a_disconnect() {
         from: at(1),
         to: at(1),
         count: 1,
-        why: GapReason::Missed,
+        reason: GapReason::Missed,
     };
     let report = Effect::Send(AgentMessage::Gap(gap.clone()));
     fixture.on(Input::Missed(gap), at(1));
@@ -275,7 +275,7 @@ fn the_gaps_of_many_monitors_are_sent_as_acknowledgments_make_room() {
         from: at(1),
         to: at(1),
         count: 1,
-        why: GapReason::Missed,
+        reason: GapReason::Missed,
     };
     let sent_gaps = |mut effects: Vec<Effect>| {
         effects.retain(|effect| matches!(effect, Effect::Send(AgentMessage::Gap(_))));

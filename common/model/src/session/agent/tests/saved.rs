@@ -95,7 +95,7 @@ fn a_restored_agent_requests_a_snapshot_and_still_reports_its_denied_monitors() 
         .unwrap();
     let denied = Reject {
         monitor: monitor(1),
-        why: RejectWhy::AddressDenied,
+        reason: MonitorRejectionReason::AddressDenied,
         text: String::new(),
     };
     let rejects = vec![denied.clone()];
@@ -128,7 +128,7 @@ fn saved_results_are_backfilled_and_do_not_vote() {
     let no_votes = AgentMessage::Summary {
         entries: Vec::new(),
         last: true,
-        ask: 0,
+        request_id: 0,
     };
     assert!(effects.contains(&Effect::Send(no_votes)));
 }

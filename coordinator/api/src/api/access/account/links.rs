@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use vigilmon_common::account::{Account, AccountError, Email, Joiner, LinkTarget};
+use vigilmon_common::account::{Account, AccountError, Email, Invitee, LinkTarget};
 use vigilmon_common::heartbeat::slug;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::project::{Project, ProjectName};
@@ -94,16 +94,16 @@ impl AccountAccess {
 
     /// Accepts an invitation by creating an account, and returns the secret of its session.
     pub async fn join(&self, link: &str, email: &Email, password: &str) -> Result<String> {
-        let joiner = Joiner::Password(self.hash(Password::parse(password)?).await?);
-        let (_, session) = self.engine.accept_invitation(link, joiner).await?;
+        let invitee = Invitee::Password(self.hash(Password::parse(password)?).await?);
+        let (_, session) = self.engine.accept_invitation(link, invitee).await?;
         self.reset_attempts(email);
         Ok(session.ok_or(AccountError::InvalidLink)?)
     }
 
     /// Accepts an invitation with an existing account.
     pub async fn join_as(&self, link: &str, user: &SignedIn) -> Result<()> {
-        let joiner = Joiner::Account(user.account.email.clone());
-        self.engine.accept_invitation(link, joiner).await?;
+        let invitee = Invitee::Account(user.account.email.clone());
+        self.engine.accept_invitation(link, invitee).await?;
         Ok(())
     }
 

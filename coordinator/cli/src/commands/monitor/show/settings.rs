@@ -63,8 +63,8 @@ fn json_value(key: &SpecKey, name: &str, spec: &v1::MonitorSpec) -> Value {
             let pairs = (field.get)(spec).into_iter().flatten();
             json!(pairs.collect::<std::collections::BTreeMap<_, _>>())
         }
-        ValueType::Truth(_) | ValueType::Certificates(_) => json!(!texts.is_empty()),
-        ValueType::AnswerHeaders(field) => {
+        ValueType::Boolean(_) | ValueType::Certificates(_) => json!(!texts.is_empty()),
+        ValueType::ResponseHeaders(field) => {
             let headers = (field.get)(spec).into_iter().flatten();
             headers.map(|header| header.name.as_str()).collect()
         }

@@ -27,7 +27,8 @@ impl Planner<'_> {
                 && *holders.entry(token.digest).or_insert_with(|| name.clone()) != *name
             {
                 let at = format!("heartbeats[{index}]");
-                self.problems.extend_below(&at, ping_token_taken().into());
+                self.problems
+                    .extend_with_prefix(&at, ping_token_taken().into());
             }
         }
         self.restore_tokens(holders);
@@ -36,7 +37,10 @@ impl Planner<'_> {
     /// A restored heartbeat loses the tokens that others have taken since its removal.
     fn restore_tokens(&mut self, mut holders: HashMap<[u8; 32], Name>) {
         let input = self.input;
-        for Save { now: heartbeat, .. } in &mut self.out.heartbeats {
+        for Save {
+            after: heartbeat, ..
+        } in &mut self.out.heartbeats
+        {
             let name = heartbeat.spec.name.clone();
             if input
                 .extras

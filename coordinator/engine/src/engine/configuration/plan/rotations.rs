@@ -14,10 +14,10 @@ impl Plan {
     /// The existing channels that become rotations.
     pub(crate) fn converted_channels(&self) -> impl Iterator<Item = &Channel> {
         let converted = self.channels.iter().filter(|save| {
-            let former = save.former.as_ref();
-            save.now.kind.is_rotation() && former.is_some_and(|it| !it.kind.is_rotation())
+            let former = save.before.as_ref();
+            save.after.kind.is_rotation() && former.is_some_and(|it| !it.kind.is_rotation())
         });
-        converted.map(|save| &save.now)
+        converted.map(|save| &save.after)
     }
 }
 
@@ -66,7 +66,7 @@ impl Planner<'_> {
             let linked = linked.into_iter().filter(|it| it.kind.is_rotation());
             let linked: BTreeMap<_, _> = linked.map(|it| (it.id, it.clone())).collect();
             let nested = check_links(channel.id, rotation, &linked);
-            self.problems.extend_below(path, nested);
+            self.problems.extend_with_prefix(path, nested);
         }
     }
 
@@ -95,7 +95,7 @@ impl Planner<'_> {
         for channel in self.out.converted_channels() {
             let (channels, overrides) = (&after.channels, &after.overrides);
             let nested = check_conversion(channel.id, channels, overrides, &after.silences, now);
-            problems.extend_below(&format!("channels[{}]", indexes[&channel.name]), nested);
+            problems.extend_with_prefix(&format!("channels[{}]", indexes[&channel.name]), nested);
         }
         self.problems.extend(problems);
     }

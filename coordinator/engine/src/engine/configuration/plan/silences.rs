@@ -75,8 +75,8 @@ impl Planner<'_> {
             };
             match saved {
                 Some(now) => self.out.silences.push(Save {
-                    former: former.cloned(),
-                    now,
+                    before: former.cloned(),
+                    after: now,
                 }),
                 None => self.out.unchanged += 1,
             }
@@ -129,7 +129,7 @@ impl Planner<'_> {
             .out
             .silences
             .iter()
-            .filter(|save| save.former.is_none())
+            .filter(|save| save.before.is_none())
             .count();
         let excess = (stored.len() + created).saturating_sub(SILENCES_MAX);
         let past = stored.iter().filter(|one| one.is_over(now));

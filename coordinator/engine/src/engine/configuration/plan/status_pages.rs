@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use vigilmon_common::id::StatusPageId;
-use vigilmon_common::status_page::{Known, StatusPage, StatusPageDraft, host_taken};
+use vigilmon_common::status_page::{StatusPage, StatusPageDraft, ValidationContext, host_taken};
 use vigilmon_store::undo::{ObjectKind, Version};
 
 use super::{Planner, Save, Watched};
@@ -14,7 +14,7 @@ impl Planner<'_> {
             let name = watched.resolve(reference)?;
             Some((watched.id(&name)?, name))
         };
-        let known = Known {
+        let known = ValidationContext {
             watched: &find,
             public_url: self.input.public_url,
         };
@@ -41,7 +41,7 @@ impl Planner<'_> {
                     page.id = former.id;
                     page.created_at = former.created_at;
                     page.version = former.version;
-                    page.posted = former.posted;
+                    page.last_post_number = former.last_post_number;
                 }
                 (None, Some(Version::StatusPage(restored, _))) => {
                     page.id = restored.id;
@@ -67,8 +67,8 @@ impl Planner<'_> {
             let stored = stored.cloned().unwrap_or_default();
             if let Some(now) = desired[index].changed_details(&stored) {
                 let save = Save {
-                    former: former.is_some().then_some(stored),
-                    now,
+                    before: former.is_some().then_some(stored),
+                    after: now,
                 };
                 self.out.page_details.insert(page.id, save);
             } else if former.as_ref() == Some(&page) {
@@ -76,7 +76,10 @@ impl Planner<'_> {
                 continue;
             }
             page.version += u64::from(former.is_some());
-            self.out.status_pages.push(Save { former, now: page });
+            self.out.status_pages.push(Save {
+                before: former,
+                after: page,
+            });
         }
     }
 }

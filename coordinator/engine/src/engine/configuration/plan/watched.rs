@@ -12,7 +12,7 @@ use vigilmon_common::dependency::{Candidates, Scope};
 use vigilmon_common::fleet::pending::DefaultRegions;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, slug, slug_taken};
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::draft::Known;
+use vigilmon_common::monitor::draft::ValidationContext;
 use vigilmon_common::monitor::{CompactMonitor, Monitor, MonitorSpec};
 use vigilmon_common::name::{Name, Region, has_labels};
 use vigilmon_store::tls::client_certificate;
@@ -88,7 +88,7 @@ impl Planner<'_> {
         channels: &Channels,
     ) -> Watched {
         let watched = self.final_names(desired);
-        let known = Known {
+        let known = ValidationContext {
             dependencies: Some(watched.dependency_scope()),
             regions: Some(regions),
             channels: Some(&channels.names),
@@ -140,7 +140,7 @@ impl Planner<'_> {
     fn monitors(
         &mut self,
         desired: &DesiredConfiguration,
-        known: &Known<'_>,
+        known: &ValidationContext<'_>,
         watched: &Watched,
         seen: &mut Seen,
     ) {
@@ -164,7 +164,7 @@ impl Planner<'_> {
             let stored = stored.map(|it| it.spec.expand());
             let stored = stored.as_ref();
             let draft = &*defaults.apply(draft, stored.map_or(&[][..], |it| &it.regions));
-            let known = Known {
+            let known = ValidationContext {
                 addresses: self.input.addresses.of(draft),
                 ..*known
             };
@@ -192,7 +192,7 @@ impl Planner<'_> {
     fn heartbeats(
         &mut self,
         desired: &DesiredConfiguration,
-        known: &Known<'_>,
+        known: &ValidationContext<'_>,
         watched: &Watched,
         seen: &mut Seen,
     ) {
@@ -241,7 +241,8 @@ impl Planner<'_> {
     /// Checks that new heartbeats have unique slugs. Existing duplicates are tolerated.
     fn slugs(&mut self, drafts: &[HeartbeatDraft]) {
         let existing = &self.input.current.heartbeats;
-        let removed: BTreeSet<MonitorId> = self.out.gone_heartbeats.iter().map(|h| h.id).collect();
+        let removed: BTreeSet<MonitorId> =
+            self.out.removed_heartbeats.iter().map(|h| h.id).collect();
         let remaining = existing.values().filter(|h| !removed.contains(&h.id));
         let mut taken: HashMap<String, Name> = remaining
             .map(|h| (slug(h.spec.name.as_str()), h.spec.name.clone()))
@@ -264,7 +265,7 @@ impl Planner<'_> {
                         format!("to restore `{name}`, remove heartbeat `{other}` and try again");
                 }
                 let path = format!("heartbeats[{index}]");
-                self.problems.extend_below(&path, nested.into());
+                self.problems.extend_with_prefix(&path, nested.into());
             }
         }
     }
@@ -301,8 +302,8 @@ impl Planner<'_> {
             },
         };
         self.out.monitors.push(Save {
-            former: former.cloned(),
-            now: CompactMonitor::shared(&monitor),
+            before: former.cloned(),
+            after: CompactMonitor::shared(&monitor),
         });
     }
 
@@ -346,8 +347,8 @@ impl Planner<'_> {
             return;
         };
         self.out.heartbeats.push(Save {
-            former: former.cloned(),
-            now: Arc::new(heartbeat),
+            before: former.cloned(),
+            after: Arc::new(heartbeat),
         });
     }
 
@@ -367,10 +368,10 @@ impl Planner<'_> {
         let current = self.input.current;
         let monitors = current.monitors.values();
         let monitors = monitors.filter(|m| is_removed(&m.id, &m.spec.name, &m.spec.labels));
-        self.out.gone.extend(monitors.cloned());
+        self.out.removed_monitors.extend(monitors.cloned());
         let heartbeats = current.heartbeats.values();
         let heartbeats = heartbeats.filter(|h| is_removed(&h.id, &h.spec.name, &h.spec.labels));
-        self.out.gone_heartbeats.extend(heartbeats.cloned());
+        self.out.removed_heartbeats.extend(heartbeats.cloned());
     }
 }
 

@@ -42,8 +42,8 @@ fn a_new_heartbeat_gets_a_token_and_keeps_it() {
     slower.every = Some(Duration::from_secs(100_000));
     let changed = planned(&current, &with_heartbeats(vec![slower])).unwrap();
     let save = &changed.heartbeats[0];
-    assert_eq!((save.now.id, save.now.version), (first.id, 2));
-    assert_eq!(save.now.tokens, first.tokens);
+    assert_eq!((save.after.id, save.after.version), (first.id, 2));
+    assert_eq!(save.after.tokens, first.tokens);
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn an_omitted_heartbeat_field_is_reset_to_its_default() {
     strict.post_only = Some(true);
     let current = after(&with_heartbeats(vec![strict]));
     let plain = planned(&current, &with_heartbeats(vec![heartbeat("nightly")])).unwrap();
-    let spec = &plain.heartbeats[0].now.spec;
+    let spec = &plain.heartbeats[0].after.spec;
     assert_eq!(spec.schedule.to_string(), "every 25h");
     assert!(!spec.post_only && spec.grace.is_zero());
 }
@@ -69,12 +69,12 @@ fn references_between_routes_heartbeats_and_channels_resolve_in_any_order() {
         ..route("all", "ops")
     }];
     let plan = planned(&Configuration::default(), &desired).unwrap();
-    assert_eq!(plan.routes[0].now.monitors[0].as_str(), "nightly");
-    let channel = plan.channels[0].now.id;
-    assert_eq!(plan.heartbeats[0].now.spec.notify, [channel]);
+    assert_eq!(plan.routes[0].after.monitors[0].as_str(), "nightly");
+    let channel = plan.channels[0].after.id;
+    assert_eq!(plan.heartbeats[0].after.spec.notify, [channel]);
 
     let current = Configuration::default().with(&plan);
-    let id = plan.heartbeats[0].now.id.to_string();
+    let id = plan.heartbeats[0].after.id.to_string();
     desired.routes[0].monitors = vec![id];
     assert!(
         planned(&current, &desired).unwrap().is_empty(),
@@ -179,9 +179,9 @@ fn heartbeats_with_matching_labels_are_pruned_with_the_monitors() {
     let mut desired = with_heartbeats(vec![labelled("b", "web")]);
     desired.prune = Some(labels("web"));
     let plan = planned(&current, &desired).unwrap();
-    let gone = plan.gone_heartbeats.iter();
+    let gone = plan.removed_heartbeats.iter();
     let gone: Vec<&str> = gone.map(|gone| gone.spec.name.as_str()).collect();
-    assert_eq!((plan.gone.len(), gone), (1, vec!["a"]));
+    assert_eq!((plan.removed_monitors.len(), gone), (1, vec!["a"]));
 
     desired.routes = vec![RouteDraft {
         monitors: vec!["a".to_owned()],
@@ -235,7 +235,10 @@ fn a_new_name_for_a_pruned_target_or_schedule_is_rejected() {
     renamed.monitors[1].invert = Some(true);
     renamed.heartbeats[0].every = Some(Duration::from_secs(3600));
     let plan = planned(&current, &renamed).unwrap();
-    assert_eq!((plan.gone.len(), plan.gone_heartbeats.len()), (1, 2));
+    assert_eq!(
+        (plan.removed_monitors.len(), plan.removed_heartbeats.len()),
+        (1, 2)
+    );
 }
 
 #[test]
@@ -295,7 +298,10 @@ fn a_new_heartbeat_needs_a_slug_that_is_unique_after_the_plan() {
     desired = with_heartbeats(vec![hourly.clone()]);
     desired.prune = Some(labels("web"));
     let plan = planned(&current, &desired).unwrap();
-    assert_eq!((plan.heartbeats.len(), plan.gone_heartbeats.len()), (1, 1));
+    assert_eq!(
+        (plan.heartbeats.len(), plan.removed_heartbeats.len()),
+        (1, 1)
+    );
     let mut both = current.with(&plan);
     both.heartbeats.extend(current.heartbeats);
     let again = with_heartbeats(vec![hourly, old]);

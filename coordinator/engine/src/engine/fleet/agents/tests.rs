@@ -52,8 +52,8 @@ async fn connect(fixture: &Fixture, token: TokenId, n: u8) -> Agent {
     connect_now(fixture, token, n).await
 }
 
-fn arrival(token: TokenId, n: u8) -> Arrival {
-    Arrival {
+fn arrival(token: TokenId, n: u8) -> ConnectingAgent {
+    ConnectingAgent {
         token,
         name: Name::parse(&format!("pod-{n}")).unwrap(),
         region: region(),

@@ -11,12 +11,12 @@ use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_common::outcome::{Outcome, Reason};
 use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::result::{CheckResult, Phases, Run};
-use vigilmon_common::session::assignment::{Reject, RejectWhy};
+use vigilmon_common::session::assignment::{MonitorRejectionReason, Reject};
 
 use super::*;
 use crate::engine::fleet::{self, Failure};
 use crate::engine::testkit::{Fixture, by, every, secs, token_of};
-use crate::engine::{Arrival, Handle, SESSION_QUEUE, ToAgent};
+use crate::engine::{ConnectingAgent, Handle, SESSION_QUEUE, ToAgent};
 use crate::notify::Channels;
 
 const SHARED: [&str; 3] = ["a", "b", "c"];
@@ -74,7 +74,7 @@ impl World {
     }
 
     async fn connect(&mut self, project: &'static str, name: &'static str, token: TokenId) {
-        let arrival = Arrival {
+        let arrival = ConnectingAgent {
             token,
             name: Name::parse("probe").unwrap(),
             region: region(name),
@@ -193,9 +193,9 @@ impl World {
                 monitor: monitor.id,
                 agent,
                 run: Run::Slot(started),
-                meaning: monitor.spec.meaning(),
+                check_hash: monitor.spec.check_hash(),
                 started,
-                took: secs(0),
+                duration: secs(0),
                 lateness: secs(0),
                 outcome: outcome.clone(),
                 phases: Phases::default(),
@@ -230,7 +230,7 @@ impl World {
         let engine = self.project(project);
         let monitor = engine.monitor(&format!("{project}-0")).unwrap();
         let view = engine.view(monitor.id).await.unwrap();
-        view.regions[0].standing == vigilmon_common::incident::VoteState::Abstaining
+        view.regions[0].vote_state == vigilmon_common::incident::VoteState::Abstaining
     }
 }
 
@@ -386,11 +386,11 @@ async fn a_monitor_that_a_shared_agent_rejects_is_reported_only_in_its_project()
     world.add_monitors("acme", 1, &["a"]).await;
     let reject = Reject {
         monitor: world.project("acme").monitor("acme-0").unwrap().id,
-        why: RejectWhy::AddressDenied,
+        reason: MonitorRejectionReason::AddressDenied,
         text: "not allowed".to_owned(),
     };
     let (default, agent) = (world.project("default"), world.agents["a"].id);
-    default.agent_said(agent, None, Some(vec![reject]));
+    default.record_agent_status(agent, None, Some(vec![reject]));
     world
         .run(360, |project, _| {
             (project == "default").then_some(Outcome::Up)

@@ -27,7 +27,14 @@ async fn slowly_applying_a_downtime_does_not_count_as_another_downtime() {
         "only one notification and the liveness marks are committed: {commits}"
     );
     fixture.settle().await;
-    let mark = fixture.stores.state.load().await.unwrap().alive.unwrap();
+    let mark = fixture
+        .stores
+        .state
+        .load()
+        .await
+        .unwrap()
+        .intake_available_at
+        .unwrap();
     assert!(fixture.now().since(mark) <= GAP_MAX);
     fixture.stop().await;
 }
@@ -109,7 +116,13 @@ async fn closing_the_servers_suspends_deadlines_and_starts_the_downtime() {
     fixture.pass(secs(4)).await;
     assert!(fixture.engine.incidents(false).is_empty());
     let fixture = fixture.restart_closed(secs(4)).await;
-    let mark = fixture.stores.state.load().await.unwrap().alive;
+    let mark = fixture
+        .stores
+        .state
+        .load()
+        .await
+        .unwrap()
+        .intake_available_at;
     assert_eq!(mark, Some(since));
     fixture.engine.intake().open();
     fixture.settle().await;

@@ -81,7 +81,7 @@ async fn heartbeats_due_during_a_long_period_at_the_connection_limit_are_reporte
         .until("the system incident opens", || listed(&["first"]))
         .await;
     let incident = fixture.only_incident();
-    assert_eq!(incident.reason.code, ReasonCode::OwnDowntime);
+    assert_eq!(incident.reason.code, ReasonCode::CoordinatorDowntime);
     let text = &incident.reason.text;
     assert!(text.contains("has been at its connection limit"), "{text}");
     assert!(text.contains("; heartbeats that were due since"), "{text}");
@@ -140,7 +140,14 @@ async fn a_shutdown_at_the_connection_limit_stores_the_earlier_liveness_mark() {
     fixture.pass(secs(15)).await;
     fixture.engine.intake().close();
     let fixture = fixture.restart(secs(10)).await;
-    let mark = fixture.stores.state.load().await.unwrap().alive.unwrap();
+    let mark = fixture
+        .stores
+        .state
+        .load()
+        .await
+        .unwrap()
+        .intake_available_at
+        .unwrap();
     assert!(
         mark >= fixture.now() - secs(1),
         "the liveness mark is updated: {mark:?}"

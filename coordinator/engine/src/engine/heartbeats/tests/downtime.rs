@@ -10,7 +10,7 @@ use crate::engine::testkit::{Fixture, by, every, secs};
 
 fn open_downtime_incident(fixture: &Fixture) -> Option<Arc<Incident>> {
     let mut all = fixture.engine.incidents(true);
-    all.retain(|one| one.reason.code == ReasonCode::OwnDowntime);
+    all.retain(|one| one.reason.code == ReasonCode::CoordinatorDowntime);
     assert!(all.len() <= 1, "at most one downtime incident is open");
     all.pop()
 }
@@ -145,7 +145,7 @@ async fn a_manually_resolved_downtime_incident_does_not_reopen_after_a_restart()
     fixture.pass(secs(1)).await;
     fixture.engine.resolve(by(), id, true).await.unwrap();
     let fixture = fixture.restart(secs(1)).await;
-    assert!(fixture.engine.answers().await);
+    assert!(fixture.engine.is_responsive().await);
     assert!(open_downtime_incident(&fixture).is_none());
     fixture.stop().await;
 }
@@ -219,7 +219,7 @@ async fn one_notification_covers_all_due_heartbeats() {
             open_downtime_incident(&fixture).is_some()
         })
         .await;
-    let entries = fixture.rows();
+    let entries = fixture.outbox();
     assert_eq!(entries.len(), 1);
     let incident = open_downtime_incident(&fixture).unwrap();
     assert_eq!(affected(&incident).len(), AFFECTED_MAX);

@@ -3,8 +3,8 @@
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::message::Message;
+use vigilmon_common::notify::outbox::OutboxEntryState;
 use vigilmon_common::notify::route::RouteDraft;
-use vigilmon_common::notify::row::RowState;
 use vigilmon_store::DataDir;
 
 use super::*;
@@ -26,8 +26,8 @@ async fn flapping_job(fixture: &Fixture) -> MonitorId {
 
 /// The title prefixes of the notifications that were sent.
 fn prefixes(fixture: &Fixture) -> Vec<String> {
-    let mut entries = fixture.rows();
-    entries.retain(|it| it.state == RowState::Pending && !it.is_waiting());
+    let mut entries = fixture.outbox();
+    entries.retain(|it| it.state == OutboxEntryState::Pending && !it.is_waiting());
     let bodies = entries.iter().map(|it| Body::from_json(&it.body).unwrap());
     let titles = bodies.map(|it| Message::render(&it, &Default::default(), None).title);
     titles

@@ -212,7 +212,7 @@ async fn a_replaced_token_stays_valid_for_its_overlap_despite_another_rotation()
     rotate("second", Some(secs(10))).await.unwrap();
     assert!(found("nightly") && found("second"));
     let rejected = rotate("third", None).await.unwrap_err();
-    let CommandError::Refused { message, hint } = rejected else {
+    let CommandError::Rejected { message, hint } = rejected else {
         panic!("{rejected}");
     };
     assert!(message.contains("is still valid until 20"), "{message}");
@@ -270,7 +270,7 @@ async fn slug_pings_create_a_limited_number_of_heartbeats() {
     }
     let rejected = create(Actor::slug_ping(), 500).await.unwrap_err();
     assert!(
-        matches!(rejected, CommandError::Refused { .. }),
+        matches!(rejected, CommandError::Rejected { .. }),
         "{rejected}"
     );
     create(by(), 500).await.unwrap();
@@ -313,11 +313,11 @@ async fn routes_and_notify_apply_to_heartbeats_and_prevent_channel_removal() {
     );
     fixture.ping(other, Signal::Fail).await;
     assert!(
-        fixture.rows().is_empty(),
+        fixture.outbox().is_empty(),
         "the only route does not match this heartbeat"
     );
     fixture.ping(job, Signal::Fail).await;
-    let mut to: Vec<_> = fixture.rows().iter().map(|entry| entry.channel).collect();
+    let mut to: Vec<_> = fixture.outbox().iter().map(|entry| entry.channel).collect();
     to.sort();
     let mut expected = [ops.id, own.id];
     expected.sort();

@@ -177,7 +177,7 @@ async fn removing_a_heartbeat_deletes_its_pings() {
         Some(Resolution::Removed)
     );
     let late = fixture.finish(in_flight, Signal::Success).await;
-    assert_eq!(late, Err(PingRefusal::Gone));
+    assert_eq!(late, Err(PingRejection::Gone));
     assert_eq!(fixture.engine.find_ping("nightly"), None);
     assert!(fixture.engine.pings(job, 10).await.unwrap().is_empty());
     let history = &fixture.stores.history;

@@ -36,14 +36,15 @@ async fn a_checkpoint_shortens_the_log_and_an_orderly_stop_empties_it() {
     for _ in 0..3 {
         fixture.ping(job, Signal::Success).await;
     }
-    let pinged = async |fixture: &Fixture| fixture.stores.state.load().await.unwrap().pinged;
+    let pinged =
+        async |fixture: &Fixture| fixture.stores.state.load().await.unwrap().last_applied_ping;
     assert_eq!(pinged(&fixture).await, 0);
     fixture.pass(secs(61)).await;
     assert_eq!(pinged(&fixture).await, 3);
     fixture.ping(job, Signal::Success).await;
     let fixture = fixture.restart(secs(1)).await;
     let state = fixture.stores.state.load().await.unwrap();
-    assert_eq!(state.pinged, 4);
+    assert_eq!(state.last_applied_ping, 4);
     assert_eq!(state.heartbeat_durables[&job].n, 4);
     assert_eq!(fixture.status(job).await, HeartbeatStatus::Up);
     fixture.stop().await;
@@ -71,7 +72,7 @@ async fn a_deadline_missed_before_a_crash_alerts_once_after_it() {
         let open = fixture.only_incident();
         assert_eq!(open.reason.code, ReasonCode::HeartbeatMissed, "{when:?}");
         let state = fixture.stores.state.load().await.unwrap();
-        assert_eq!(state.rows.len(), 1, "{when:?}");
+        assert_eq!(state.outbox.len(), 1, "{when:?}");
         fixture.stop().await;
     }
 }
@@ -87,13 +88,13 @@ async fn a_failure_ping_interrupted_by_a_crash_is_notified_once() {
         let response = fixture.finish(in_flight, Signal::Fail).await;
         assert_eq!(
             response,
-            Err(PingRefusal::Stopping),
+            Err(PingRejection::Stopping),
             "the ping is not acknowledged"
         );
         let fixture = fixture.crash_and_restart(secs(2)).await;
         assert!(fixture.only_incident().is_open());
         let state = fixture.stores.state.load().await.unwrap();
-        assert_eq!(state.rows.len(), 1, "{when:?}");
+        assert_eq!(state.outbox.len(), 1, "{when:?}");
         fixture.ping(job, Signal::Success).await;
         assert!(!fixture.only_incident().is_open());
         fixture.stop().await;
@@ -126,7 +127,7 @@ fn downtime_reasons(fixture: &Fixture) -> Vec<String> {
     let all = fixture.engine.incidents(false);
     let own = all
         .iter()
-        .filter(|one| one.reason.code == ReasonCode::OwnDowntime);
+        .filter(|one| one.reason.code == ReasonCode::CoordinatorDowntime);
     own.map(|one| one.reason.text.to_string()).collect()
 }
 

@@ -5,7 +5,7 @@ use vigilmon_common::name::Name;
 use vigilmon_store::{Change, PingKeyRecord, token};
 
 use crate::engine::testkit::{Fixture, by, every, secs, token_of};
-use crate::engine::{CommandError, SlugRefusal};
+use crate::engine::{CommandError, SlugRejection};
 
 fn named(name: &str) -> HeartbeatDraft {
     HeartbeatDraft {
@@ -18,7 +18,7 @@ fn named(name: &str) -> HeartbeatDraft {
 async fn slugs_require_the_ping_key_and_resolve_to_one_heartbeat() {
     let fixture = Fixture::start().await;
     let find = |key: &str, slug: &str| fixture.engine.find_slug(key, slug);
-    assert_eq!(find("pk_1", "nightly-job"), Err(SlugRefusal::UnknownKey));
+    assert_eq!(find("pk_1", "nightly-job"), Err(SlugRejection::UnknownKey));
     let key = |text: &str| PingKeyRecord {
         digest: token::digest(text),
         sealed: text.as_bytes().to_vec(),
@@ -31,13 +31,13 @@ async fn slugs_require_the_ping_key_and_resolve_to_one_heartbeat() {
         .unwrap();
     let id = fixture.create("Nightly job", every(60)).await;
     assert_eq!(find("pk_1", "nightly-job").unwrap().id, id);
-    assert_eq!(find("pk_1", "weekly"), Err(SlugRefusal::Unknown));
+    assert_eq!(find("pk_1", "weekly"), Err(SlugRejection::Unknown));
     fixture
         .engine
         .set_ping_key(by(), key("pk_2"))
         .await
         .unwrap();
-    assert_eq!(find("pk_1", "nightly-job"), Err(SlugRefusal::UnknownKey));
+    assert_eq!(find("pk_1", "nightly-job"), Err(SlugRejection::UnknownKey));
     let fixture = fixture.restart(secs(1)).await;
     assert_eq!(fixture.engine.ping_key(), Some(key("pk_2")));
     fixture.stop().await;
@@ -108,7 +108,7 @@ async fn existing_duplicate_slugs_remain_until_one_is_renamed() {
     fixture.stores.state.commit(before).await.unwrap();
     let fixture = fixture.restart(secs(1)).await;
     let find = || fixture.engine.find_slug("pk_1", "db-backup");
-    assert_eq!(find(), Err(SlugRefusal::Ambiguous));
+    assert_eq!(find(), Err(SlugRejection::Ambiguous));
     let update = async |draft: HeartbeatDraft| {
         let saved =
             fixture
@@ -121,7 +121,7 @@ async fn existing_duplicate_slugs_remain_until_one_is_renamed() {
         ..named("db.backup")
     };
     update(slower).await;
-    assert_eq!(find(), Err(SlugRefusal::Ambiguous));
+    assert_eq!(find(), Err(SlugRejection::Ambiguous));
     let renamed = update(named("db dump"));
     assert_eq!(renamed.await.id, other);
     assert_eq!(find().unwrap().id, first);

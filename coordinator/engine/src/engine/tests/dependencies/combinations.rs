@@ -164,9 +164,14 @@ async fn a_flapping_monitor_is_notified_at_its_next_failure_and_escalates_with_t
 async fn a_flapping_monitor_that_is_up_is_degraded_on_pages_and_down_for_subscribers() {
     let mut network = Network::start([draft("web", &[])]).await;
     let ids = [network.fixture.engine.monitor("web").unwrap().id];
-    let shown = |it: &Network| it.fixture.engine.entry_statuses(&ids)[0].unwrap().standing;
-    let held =
-        |it: &Network| it.fixture.engine.project.standing(&ids, it.fixture.now())[0].unwrap();
+    let shown = |it: &Network| it.fixture.engine.entry_statuses(&ids)[0].unwrap().status;
+    let held = |it: &Network| {
+        it.fixture
+            .engine
+            .project
+            .public_statuses(&ids, it.fixture.now())[0]
+            .unwrap()
+    };
     network.flap("web").await;
     let recovery = shown(&network);
     assert_eq!(recovery.status, PublicStatus::Degraded);

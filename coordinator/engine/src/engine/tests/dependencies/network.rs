@@ -6,7 +6,7 @@ use std::sync::Arc;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::delivery::{Delivery, DeliveryOutcome, Input, Limits};
-use vigilmon_common::notify::row::{OutboxEntry, RowState};
+use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntryState};
 use vigilmon_common::session::messages::Target;
 
 use super::super::*;
@@ -179,12 +179,17 @@ impl Network {
     /// The reasons of the suppressed notifications.
     pub(super) fn suppressed(&self) -> Vec<String> {
         let reason = |entry: OutboxEntry| match entry.state {
-            RowState::Suppressed(why) => Some(why),
-            RowState::Pending | RowState::Sent(_) | RowState::Superseded(_) | RowState::Dead(_) => {
-                None
-            }
+            OutboxEntryState::Suppressed(why) => Some(why),
+            OutboxEntryState::Pending
+            | OutboxEntryState::Sent(_)
+            | OutboxEntryState::Superseded(_)
+            | OutboxEntryState::Dead(_) => None,
         };
-        self.fixture.rows().into_iter().filter_map(reason).collect()
+        self.fixture
+            .outbox()
+            .into_iter()
+            .filter_map(reason)
+            .collect()
     }
 
     async fn settle(&mut self) {
@@ -232,7 +237,7 @@ impl Network {
         let now = self.fixture.now();
         for (number, agent) in self.agents.iter_mut().enumerate() {
             for request in agent.take_requests() {
-                let Target::Monitor { monitor, .. } = request.what else {
+                let Target::Monitor { monitor, .. } = request.target else {
                     continue;
                 };
                 *self.requested.entry(monitor).or_default() += request.count;
@@ -241,7 +246,7 @@ impl Network {
                     at: now + request.delay + request.spacing * n,
                     agent: number,
                     monitor,
-                    run: Run::Asked { nonce, n },
+                    run: Run::OnDemand { nonce, n },
                 }));
             }
         }
@@ -273,9 +278,9 @@ impl Network {
             monitor: monitor.id,
             agent,
             run: check.run,
-            meaning: monitor.spec.meaning(),
+            check_hash: monitor.spec.check_hash(),
             started: self.fixture.now(),
-            took: Duration::ZERO,
+            duration: Duration::ZERO,
             lateness: Duration::ZERO,
             outcome: if is_stale || self.down.contains(name) {
                 down()
@@ -295,7 +300,7 @@ impl Network {
         if self.mutant == Some(Mutant::ReleaseIgnored) {
             incidents.clear();
         }
-        let entries = self.fixture.rows().split_off(self.entries_seen);
+        let entries = self.fixture.outbox().split_off(self.entries_seen);
         self.entries_seen += entries.len();
         for entry in entries.iter().filter(|it| it.is_waiting()) {
             match entry.is_held() && !entry.last_error.contains("confirmation") {
@@ -316,7 +321,7 @@ impl Network {
         while let Some(input) = inputs.pop() {
             let effects = self
                 .outbox
-                .on(input, self.fixture.now(), &mut || engine.next_row());
+                .on(input, self.fixture.now(), &mut || engine.next_outbox_id());
             for entry in effects.attempts {
                 let channel = Channels::channel(engine, entry.channel).unwrap().name;
                 if let Some(monitor) = Body::from_json(&entry.body).unwrap().data.monitor {
@@ -330,8 +335,8 @@ impl Network {
                     });
                 }
                 inputs.push(Input::Finished {
-                    row: entry.id,
-                    answer: DeliveryOutcome::Delivered,
+                    entry_id: entry.id,
+                    outcome: DeliveryOutcome::Delivered,
                     random: 0,
                 });
             }

@@ -136,7 +136,7 @@ impl Trial {
                     assert!(!repeats || self.exempt.contains(&name), "{:#?}", self.log);
                 }
             }
-            let result = EmailResult::Answered(Outcome::Sent, String::new());
+            let result = EmailResult::Responded(Outcome::Sent, String::new());
             engine.finish_subscriber_email(email, result).await;
         }
     }

@@ -57,8 +57,8 @@ async fn expect(server: &Identity, trusted: &[CertificateDer<'static>], parts: &
             proxy: is_proxied.then(|| Proxy::parse(&format!("http://{address}")).unwrap()),
             ..ProxySettings::default()
         };
-        let poster = poster(AddressPolicy::local()).with_proxy(proxy);
-        let poster = poster.with_certificates(trusted).unwrap();
+        let client = client(AddressPolicy::local()).with_proxy(proxy);
+        let client = client.with_certificates(trusted).unwrap();
         let serve = async {
             let (mut stream, _) = listener.accept().await.unwrap();
             if is_proxied {
@@ -70,7 +70,7 @@ async fn expect(server: &Identity, trusted: &[CertificateDer<'static>], parts: &
         };
         let url = format!("https://{address}/secret-path");
         let (Attempted { detail, .. }, ()) =
-            tokio::join!(Box::pin(send_by(&poster, &url)), Box::pin(serve));
+            tokio::join!(Box::pin(send_by(&client, &url)), Box::pin(serve));
         assert!(parts.iter().all(|part| detail.contains(part)), "{detail}");
         assert!(
             !detail.contains("peer") && !detail.contains("secret"),

@@ -12,8 +12,8 @@ use vigilmon_common::notify::slack::{self, SLACK};
 use super::*;
 use crate::notify::testkit::test_entry;
 
-fn poster() -> Poster {
-    super::poster(AddressPolicy::local())
+fn client() -> NotificationClient {
+    super::client(AddressPolicy::local())
 }
 
 fn message() -> Message {
@@ -45,16 +45,16 @@ fn planned_response(status: u16, body: &str) -> Planned {
 #[tokio::test]
 async fn each_service_gets_its_own_payload() {
     let receiver = Receiver::start().await;
-    let (poster, url) = (poster(), receiver.url());
+    let (client, url) = (client(), receiver.url());
     receiver.plan([
         planned_response(200, "ok"),
         planned_response(200, "{\"id\":\"1\"}"),
     ]);
-    let sent = poster
+    let sent = client
         .send(&SLACK, &settings_for(&url), &outgoing(), now())
         .await;
     assert_eq!(sent, Attempted::delivered("200 OK"));
-    let sent = poster
+    let sent = client
         .send(&DISCORD, &settings_for(&url), &outgoing(), now())
         .await;
     assert_eq!(sent, Attempted::delivered("200 OK"));
@@ -72,7 +72,7 @@ async fn each_service_gets_its_own_payload() {
 #[tokio::test]
 async fn a_rejection_is_quoted_in_one_line_without_the_url() {
     let receiver = Receiver::start().await;
-    let (poster, url) = (poster(), receiver.url());
+    let (client, url) = (client(), receiver.url());
     let echo = format!("no_service at {url}\nsecond line");
     receiver.plan([
         planned_response(400, "invalid_blocks"),
@@ -80,14 +80,14 @@ async fn a_rejection_is_quoted_in_one_line_without_the_url() {
         planned_response(400, &"x".repeat(100_000)),
     ]);
     let rejection = failure(
-        poster
+        client
             .send(&SLACK, &settings_for(&url), &outgoing(), now())
             .await,
     );
     assert_eq!(rejection.text, "HTTP 400: invalid_blocks");
     assert_eq!(rejection.kind, FailureKind::Rejected);
     let rejection = failure(
-        poster
+        client
             .send(&SLACK, &settings_for(&url), &outgoing(), now())
             .await,
     );
@@ -95,7 +95,7 @@ async fn a_rejection_is_quoted_in_one_line_without_the_url() {
     assert!(!rejection.text.contains("hidden") && !rejection.text.contains("second"));
     assert_eq!(rejection.kind, FailureKind::Transient);
     let rejection = failure(
-        poster
+        client
             .send(&SLACK, &settings_for(&url), &outgoing(), now())
             .await,
     );
@@ -110,7 +110,7 @@ fn webhook(receiver: &Receiver, version: &str) -> String {
 #[tokio::test]
 async fn a_discord_error_provides_the_reason_and_retry_delay() {
     let receiver = Receiver::start().await;
-    let (poster, url) = (poster(), webhook(&receiver, "v10/"));
+    let (client, url) = (client(), webhook(&receiver, "v10/"));
     let limited = Planned {
         headers: vec![("retry-after", "2".to_owned())],
         ..planned_response(
@@ -129,26 +129,26 @@ async fn a_discord_error_provides_the_reason_and_retry_delay() {
         planned_response(404, "{\"message\":\"Unknown Webhook\",\"code\":10015}"),
     ]);
     let rejection = failure(
-        poster
+        client
             .send(&DISCORD, &settings_for(&url), &outgoing(), now())
             .await,
     );
     assert_eq!(rejection.text, "HTTP 429: You are being rate limited.");
     assert_eq!(rejection.retry_after, Some(Duration::from_millis(1250)));
     let rejection = failure(
-        poster
+        client
             .send(&DISCORD, &settings_for(&url), &outgoing(), now())
             .await,
     );
     assert_eq!(rejection.retry_after, Some(Duration::from_secs(3)));
     let rejection = failure(
-        poster
+        client
             .send(&DISCORD, &settings_for(&url), &outgoing(), now())
             .await,
     );
     assert_eq!(rejection.retry_after, None);
     let rejection = failure(
-        poster
+        client
             .send(&DISCORD, &settings_for(&url), &outgoing(), now())
             .await,
     );
@@ -165,7 +165,7 @@ async fn unversioned_discord_retry_delays_are_in_milliseconds() {
         ..planned_response(429, limit)
     }]);
     let rejection = failure(
-        poster()
+        client()
             .send(
                 &DISCORD,
                 &settings_for(&webhook(&receiver, "")),
@@ -180,7 +180,7 @@ async fn unversioned_discord_retry_delays_are_in_milliseconds() {
 #[tokio::test]
 async fn a_deleted_discord_webhook_disables_its_channel() {
     let receiver = Receiver::start().await;
-    let (poster, url) = (poster(), webhook(&receiver, ""));
+    let (client, url) = (client(), webhook(&receiver, ""));
     for (status, body, gone) in [
         (
             404,
@@ -196,7 +196,7 @@ async fn a_deleted_discord_webhook_disables_its_channel() {
     ] {
         receiver.plan([planned_response(status, body)]);
         let rejection = failure(
-            poster
+            client
                 .send(&DISCORD, &settings_for(&url), &outgoing(), now())
                 .await,
         );
@@ -211,7 +211,7 @@ async fn a_rejection_that_quotes_the_message_omits_its_link() {
     receiver.plan([planned_response(400, link)]);
     let mut outgoing = outgoing();
     outgoing.message.ack_link = Some(link.to_owned());
-    let sent = poster()
+    let sent = client()
         .send(&SLACK, &settings_for(&receiver.url()), &outgoing, now())
         .await;
     assert_eq!(sent.detail, "HTTP 400: https://example.org/ack/…");
@@ -224,7 +224,7 @@ async fn send_to_pagerduty(body: Body, statuses: [u16; 2]) -> Attempted {
         body: Some(body),
         ..outgoing()
     };
-    poster()
+    client()
         .send(&PAGERDUTY, &settings_for(&receiver.url()), &outgoing, now())
         .await
 }
@@ -251,7 +251,7 @@ async fn a_failed_second_pagerduty_request_reports_the_state_of_the_alert() {
 #[tokio::test]
 async fn an_event_that_pagerduty_accepts_is_reported_as_only_queued() {
     let sent = send_to_pagerduty(Body::of_test(now()), [202, 202]).await;
-    assert_eq!(sent.answer, DeliveryOutcome::Delivered);
+    assert_eq!(sent.outcome, DeliveryOutcome::Delivered);
     assert!(sent.detail.contains("only queued"), "{sent:?}");
 }
 
@@ -264,13 +264,17 @@ async fn a_partial_signal_delivery_lists_who_was_not_reached_and_is_final() {
     receiver.plan([planned_response(201, body)]);
     let mut settings = settings_for(&receiver.url());
     settings.set("to", "group.YWJj");
-    let sent = poster().send(&SIGNAL, &settings, &outgoing(), now()).await;
+    let sent = client().send(&SIGNAL, &settings, &outgoing(), now()).await;
     assert_eq!(
         sent.detail,
         "201 Created, but not delivered to +15551234567: IDENTITY_FAILURE; b2: NETWORK_FAILURE"
     );
-    let DeliveryOutcome::ByReceiver { reached, refusals } = sent.answer else {
+    let DeliveryOutcome::ByReceiver {
+        reached,
+        rejected_recipients,
+    } = sent.outcome
+    else {
         panic!("{}", sent.detail);
     };
-    assert!(reached && refusals.iter().all(|it| it.is_final()));
+    assert!(reached && rejected_recipients.iter().all(|it| it.is_final()));
 }

@@ -12,7 +12,7 @@ use super::*;
 use crate::notify::testkit::now;
 
 /// A poster and the listener of its proxy. The tests play the proxy and the destination.
-async fn poster(policy: AddressPolicy, remote_dns: bool) -> (Poster, TcpListener) {
+async fn client(policy: AddressPolicy, remote_dns: bool) -> (NotificationClient, TcpListener) {
     vigilmon_runtime::tls::install_provider();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://ann:hunter2@{}", listener.local_addr().unwrap());
@@ -22,14 +22,16 @@ async fn poster(policy: AddressPolicy, remote_dns: bool) -> (Poster, TcpListener
         remote_dns,
     };
     (
-        Poster::new(Arc::new(policy)).unwrap().with_proxy(settings),
+        NotificationClient::new(Arc::new(policy))
+            .unwrap()
+            .with_proxy(settings),
         listener,
     )
 }
 
-async fn post(poster: &Poster, url: &str) -> Attempted {
-    let outcome = |reply: &Reply| reply.answer(&String::from_utf8_lossy(&reply.body));
-    poster
+async fn post(client: &NotificationClient, url: &str) -> Attempted {
+    let outcome = |reply: &Reply| reply.outcome(&String::from_utf8_lossy(&reply.body));
+    client
         .post(url, HeaderMap::new(), "{}".to_owned(), now(), outcome)
         .await
 }
@@ -61,7 +63,7 @@ async fn accept_connect(listener: &TcpListener, status: u16) -> (TcpStream, Stri
 
 #[tokio::test]
 async fn the_tunnel_leads_to_the_checked_address_and_tls_verifies_the_hostname() {
-    let (mut poster, listener) = poster(AddressPolicy::local(), false).await;
+    let (mut client, listener) = client(AddressPolicy::local(), false).await;
     let self_signed = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
     let key = PrivateKeyDer::Pkcs8(self_signed.signing_key.serialize_der().into());
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
@@ -76,7 +78,7 @@ async fn the_tunnel_leads_to_the_checked_address_and_tls_verifies_the_hostname()
     ));
     let mut roots = rustls::RootCertStore::empty();
     roots.add(self_signed.cert.der().clone()).unwrap();
-    poster.tls = Arc::new(
+    client.tls = Arc::new(
         rustls::ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()
@@ -91,7 +93,7 @@ async fn the_tunnel_leads_to_the_checked_address_and_tls_verifies_the_hostname()
         (connect, respond(&mut stream, "{}", response).await, stream)
     };
     let (attempted, (connect, request, _stream)) = tokio::join!(
-        Box::pin(post(&poster, "https://u:p@localhost/hook?a=b#c")),
+        Box::pin(post(&client, "https://u:p@localhost/hook?a=b#c")),
         Box::pin(serve)
     );
     assert_eq!(attempted.detail, "HTTP 400: no text");
@@ -118,7 +120,7 @@ async fn the_tunnel_leads_to_the_checked_address_and_tls_verifies_the_hostname()
             .is_err()
     };
     let (attempted, is_aborted) = tokio::join!(
-        Box::pin(post(&poster, "https://127.0.0.1/")),
+        Box::pin(post(&client, "https://127.0.0.1/")),
         Box::pin(serve)
     );
     assert!(
@@ -134,9 +136,9 @@ async fn the_tunnel_leads_to_the_checked_address_and_tls_verifies_the_hostname()
 #[tokio::test]
 async fn the_address_policy_applies_before_the_proxy_is_contacted() {
     for remote_dns in [false, true] {
-        let (poster, listener) = poster(AddressPolicy::new(Vec::new()), remote_dns).await;
+        let (client, listener) = client(AddressPolicy::new(Vec::new()), remote_dns).await;
         for host in ["127.0.0.1", "localhost", "[::1]", "2130706433"] {
-            let detail = post(&poster, &format!("https://{host}/")).await.detail;
+            let detail = post(&client, &format!("https://{host}/")).await.detail;
             assert!(
                 detail.starts_with("address not allowed: "),
                 "{host}: {detail}"
@@ -149,9 +151,9 @@ async fn the_address_policy_applies_before_the_proxy_is_contacted() {
 #[tokio::test]
 async fn remote_dns_sends_the_hostname_and_is_suggested_after_a_403() {
     for (remote_dns, target) in [(false, "127.0.0.1:443"), (true, "localhost:443")] {
-        let (poster, listener) = poster(AddressPolicy::local(), remote_dns).await;
+        let (client, listener) = client(AddressPolicy::local(), remote_dns).await;
         let (Attempted { detail, .. }, (_stream, connect)) = tokio::join!(
-            post(&poster, "https://localhost/secret"),
+            post(&client, "https://localhost/secret"),
             accept_connect(&listener, 403)
         );
         assert!(
@@ -168,9 +170,9 @@ async fn remote_dns_sends_the_hostname_and_is_suggested_after_a_403() {
 
 #[tokio::test]
 async fn an_untrusted_project_gets_no_tunnel_to_a_local_host_even_with_remote_dns() {
-    let (poster, listener) = poster(AddressPolicy::public_only(), true).await;
+    let (client, listener) = client(AddressPolicy::public_only(), true).await;
     for host in ["localhost", "hooks.localhost"] {
-        let detail = post(&poster, &format!("http://{host}/")).await.detail;
+        let detail = post(&client, &format!("http://{host}/")).await.detail;
         let expected = format!("address not allowed: {host} does not resolve to a public address");
         assert!(detail.starts_with(&expected), "{detail}");
     }
@@ -179,10 +181,10 @@ async fn an_untrusted_project_gets_no_tunnel_to_a_local_host_even_with_remote_dn
 
 #[tokio::test]
 async fn an_untrusted_project_does_not_learn_the_address_of_the_proxy() {
-    let (poster, listener) = poster(AddressPolicy::public_only(), true).await;
+    let (client, listener) = client(AddressPolicy::public_only(), true).await;
     // Only the test's proxy is contacted, and it opens no tunnel.
     let url = Url::parse("http://93.184.215.14/").unwrap();
-    let opening = poster.open_tunnel(poster.proxy.proxy.as_ref().unwrap(), &url);
+    let opening = client.open_tunnel(client.proxy.proxy.as_ref().unwrap(), &url);
     let (opened, _) = tokio::join!(opening, accept_connect(&listener, 403));
     let detail = opened.unwrap_err().text;
     assert!(detail.contains("through the outbound proxy"), "{detail}");
@@ -195,9 +197,9 @@ async fn a_failed_tunnel_means_unreachable_unless_the_credentials_are_wrong() {
         (503, FailureKind::Unreachable),
         (407, FailureKind::Transient),
     ] {
-        let (poster, listener) = poster(AddressPolicy::local(), false).await;
+        let (client, listener) = client(AddressPolicy::local(), false).await;
         let url = Url::parse("http://127.0.0.1/").unwrap();
-        let opening = poster.open_tunnel(poster.proxy.proxy.as_ref().unwrap(), &url);
+        let opening = client.open_tunnel(client.proxy.proxy.as_ref().unwrap(), &url);
         let (opened, _) = tokio::join!(opening, accept_connect(&listener, status));
         assert_eq!(opened.unwrap_err().kind, kind);
     }

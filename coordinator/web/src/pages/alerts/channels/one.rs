@@ -5,7 +5,9 @@ use std::time::Duration;
 use askama::Template;
 use axum::extract::{Path, State};
 use vigilmon_api::api;
-use vigilmon_api::api::{DeliveryPlace, DeliveryRecord, Editor, Resources, Viewer, Waiting};
+use vigilmon_api::api::{
+    DeliveryCursor, DeliveryRecord, Editor, PendingNotification, Resources, Viewer,
+};
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::matcher::label_texts;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, StoredValue};
@@ -169,7 +171,7 @@ fn plain_settings(kind: &ChannelKind) -> Vec<(&'static str, String)> {
 async fn deliveries(ctx: &Viewer, channel: &Channel) -> api::Result<Vec<Delivery>> {
     let pending = api::delivery::pending(ctx, channel).await?;
     let attempts = ctx
-        .deliveries(channel, DeliveryPlace::END, ATTEMPTS)
+        .deliveries(channel, DeliveryCursor::END, ATTEMPTS)
         .await?;
     Ok(pending
         .iter()
@@ -178,8 +180,8 @@ async fn deliveries(ctx: &Viewer, channel: &Channel) -> api::Result<Vec<Delivery
         .collect())
 }
 
-fn pending_delivery(waiting: &Waiting) -> Delivery {
-    let row = &waiting.row;
+fn pending_delivery(waiting: &PendingNotification) -> Delivery {
+    let row = &waiting.entry;
     Delivery {
         resend: None,
         what: what(&waiting.subject, &row.event),
@@ -197,16 +199,17 @@ fn pending_delivery(waiting: &Waiting) -> Delivery {
 }
 
 fn attempted_delivery(ctx: &Viewer, record: &DeliveryRecord) -> Delivery {
-    let refusals = record.refusals.iter();
-    let refusals = refusals.map(|one| format!("{}: {}", one.receiver, one.detail));
-    let detail = Some(record.detail.clone()).filter(|_| record.refusals.is_empty());
+    let rejected_recipients = record.rejected_recipients.iter();
+    let rejected_recipients =
+        rejected_recipients.map(|one| format!("{}: {}", one.receiver, one.detail));
+    let detail = Some(record.detail.clone()).filter(|_| record.rejected_recipients.is_empty());
     Delivery {
-        resend: api::delivery::is_current_opening(ctx, record).then_some(record.row),
+        resend: api::delivery::is_current_opening(ctx, record).then_some(record.entry_id),
         what: what(&record.subject, &record.event),
         at: HtmlTime::at(record.at),
         attempt: record.attempt,
         result: record.result.as_str(),
-        details: detail.into_iter().chain(refusals).collect(),
+        details: detail.into_iter().chain(rejected_recipients).collect(),
     }
 }
 

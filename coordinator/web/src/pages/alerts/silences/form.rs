@@ -98,6 +98,7 @@ const EDITED_FIELDS: [&str; 9] = [
     "announce",
 ];
 
+/// The type of object that the form creates or edits.
 #[derive(Clone, Copy, PartialEq)]
 enum Kind {
     Silence,

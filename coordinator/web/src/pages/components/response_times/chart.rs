@@ -9,7 +9,7 @@ use std::time::Duration;
 use askama::Template;
 use vigilmon_common::incident::{Incident, Scope};
 use vigilmon_common::name::Region;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Summary};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, Span, Spans, outages};
@@ -46,7 +46,9 @@ fn down_in(regions: &[(Region, String)], incidents: &[Arc<Incident>], now: Time)
             add(outage.from, outage.to);
         }
         // The initial regions of an incident that later became global are not stored.
-        let is_named = regions.iter().any(|(id, _)| incident.named.contains(id));
+        let is_named = regions
+            .iter()
+            .any(|(id, _)| incident.affected_regions.contains(id));
         if incident.scope == Scope::Regional && is_named {
             add(incident.started_at, incident.ended_at);
         }
@@ -168,7 +170,7 @@ impl Chart {
             outages,
             regional_outages,
             failure_marks: failed.points.iter().map(mark).collect(),
-            failures: failures.map(|it| (counted(failed.count, "failed check"), it.query())),
+            failures: failures.map(|it| (pluralize(failed.count, "failed check"), it.query())),
             values,
             rows,
             monitor_url,
@@ -200,9 +202,9 @@ impl Drawing {
         self.x(start + self.span.step / 2)
     }
 
-    fn y(&self, took: Duration) -> i64 {
-        let (took, top) = (took.as_micros(), self.top.as_micros().max(1));
-        HEIGHT - i64::try_from(took * HEIGHT.unsigned_abs() as u128 / top).unwrap_or(HEIGHT)
+    fn y(&self, duration: Duration) -> i64 {
+        let (duration, top) = (duration.as_micros(), self.top.as_micros().max(1));
+        HEIGHT - i64::try_from(duration * HEIGHT.unsigned_abs() as u128 / top).unwrap_or(HEIGHT)
     }
 
     fn series(&self, index: usize, name: &str, points: &[(Time, &Summary)]) -> Series {
@@ -242,8 +244,10 @@ impl Drawing {
         let mut line = String::new();
         let mut last: Option<Time> = None;
         for (at, summary) in points {
-            let Some(took) = value(summary) else { continue };
-            let (x, y) = (self.center(*at), self.y(took));
+            let Some(duration) = value(summary) else {
+                continue;
+            };
+            let (x, y) = (self.center(*at), self.y(duration));
             let joined = last.is_some_and(|last| at.since(last) <= self.max_gap);
             // Start at the point's left edge, so that an isolated point is visible.
             let _ = match joined {

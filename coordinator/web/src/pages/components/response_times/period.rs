@@ -5,7 +5,7 @@ use std::time::Duration;
 use vigilmon_common::incident::Incident;
 use vigilmon_common::response_times::{HOUR, SteppedSpan};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::LATELY;
+use vigilmon_common::uptime::UPTIME_PERIODS;
 
 use crate::pages::components::params::{Params, parse_time};
 
@@ -34,7 +34,7 @@ const AFTER_INCIDENT: Duration = Duration::from_mins(10);
 pub(super) enum Period {
     /// About one point for each of the latest checks.
     Recent,
-    /// An entry of [`LATELY`]: its `span` parameter and its length.
+    /// An entry of [`UPTIME_PERIODS`]: its `span` parameter and its length.
     Last(&'static str, Duration),
     /// A missing or future end means now.
     Custom(Time, Option<Time>),
@@ -55,10 +55,10 @@ impl Period {
 
     /// The period of a `span` parameter, or the default.
     pub(super) fn named(span: &str, monitor_age: Duration) -> Self {
-        match LATELY.into_iter().find(|(word, _)| *word == span) {
+        match UPTIME_PERIODS.into_iter().find(|(word, _)| *word == span) {
             Some((word, length)) => Self::Last(word, length),
             None if span == RECENT || monitor_age < YOUNG => Self::Recent,
-            None => Self::Last(LATELY[0].0, LATELY[0].1),
+            None => Self::Last(UPTIME_PERIODS[0].0, UPTIME_PERIODS[0].1),
         }
     }
 

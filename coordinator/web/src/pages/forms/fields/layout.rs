@@ -55,7 +55,7 @@ pub(crate) enum Values {
     LabelSelector,
     /// A date and time without a zone.
     DateTime,
-    Colour,
+    Color,
     /// A secret that is never displayed.
     Password,
     /// Text that may have several lines.
@@ -193,8 +193,8 @@ impl FieldLayout {
         self
     }
 
-    pub(crate) const fn colour(mut self) -> Self {
-        self.values = Values::Colour;
+    pub(crate) const fn color(mut self) -> Self {
+        self.values = Values::Color;
         self
     }
 

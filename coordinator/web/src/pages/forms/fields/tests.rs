@@ -26,7 +26,7 @@ static LAYOUT: Layout = Layout {
             title: "Page",
             fields: &[
                 field_layout("monitors", "What it shows").watched(),
-                field_layout("accent", "Colour").colour(),
+                field_layout("accent", "Colour").color(),
                 field_layout("language", "Language").option_labels(&[("de", "Deutsch")]),
             ],
         },
@@ -68,13 +68,13 @@ fn sample<M>(key: &Key<M>) -> Vec<&'static str> {
         ValueType::Duration(_) => vec!["1h30m"],
         ValueType::Durations(_) => vec!["500ms", "2s"],
         ValueType::Count(_) => vec!["3"],
-        ValueType::Truth(_) => vec!["true"],
+        ValueType::Boolean(_) => vec!["true"],
         ValueType::Texts(_) => vec!["\"status\": \"ok\" ", "a, b", "two\r\nlines", " "],
         ValueType::Names(_) => vec![ID, "another"],
         ValueType::Regions(_) => vec!["eu-west", "gone"],
         ValueType::Labels(_) => vec!["a=b = c", "team=data"],
         ValueType::Matchers(_) => vec!["env!~dev|test", "team=data"],
-        ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
+        ValueType::RequestHeaders(_) | ValueType::ResponseHeaders(_) => {
             vec!["Accept: */*", "Authorization: …"]
         }
         ValueType::Steps(_) => vec!["5m=on-call, another", "1h=boss"],

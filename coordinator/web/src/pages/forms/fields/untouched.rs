@@ -69,7 +69,7 @@ pub(super) fn copy_stored<M: 'static>(key: &Key<M>, stored: &M, message: &mut M)
             copy(&fields.labels, stored, message) && copy(&fields.others, stored, message)
         }
         ValueType::HttpSteps(field) => copy(field, stored, message),
-        ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
+        ValueType::RequestHeaders(field) | ValueType::ResponseHeaders(field) => {
             copy(field, stored, message)
         }
         _ => false,

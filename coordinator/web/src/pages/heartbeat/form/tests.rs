@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vigilmon_api::api::Resources;
 use vigilmon_common::heartbeat::{CRON_GRACE_DEFAULT, HeartbeatSpec, Schedule};
-use vigilmon_common::monitor::draft::Known;
+use vigilmon_common::monitor::draft::ValidationContext;
 use vigilmon_proto::convert::heartbeat::draft_noting;
 
 use super::*;
@@ -36,7 +36,7 @@ fn validate(values: &FormValues) -> Result<HeartbeatSpec, Problems> {
     let mut problems = Problems::none();
     let spec = read(&form(), values.clone(), None, &mut problems);
     let draft = draft_noting(values.one("name"), &spec, &mut problems);
-    match draft.check(&Known::default()) {
+    match draft.check(&ValidationContext::default()) {
         Ok(spec) => problems.or(spec),
         Err(found) => {
             problems.extend(found);

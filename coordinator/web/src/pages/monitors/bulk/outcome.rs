@@ -2,7 +2,7 @@
 //!
 //! The URL holds only the action and numbers, so a crafted link cannot put text on the page.
 
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_proto::v1;
 
 use super::{Action, SELECTED_MAX};
@@ -52,7 +52,7 @@ impl Outcome {
             Action::Delete => "Deleted",
         };
         (1..=SELECTED_MAX).contains(&self.changed).then(|| Notice {
-            text: format!("{verb} {}.", counted(self.changed, "monitor")),
+            text: format!("{verb} {}.", pluralize(self.changed, "monitor")),
             unrouted: self.unrouted.min(self.changed),
             can_undo: matches!(action, Action::Edit | Action::Delete),
         })

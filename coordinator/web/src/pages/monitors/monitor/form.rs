@@ -436,8 +436,8 @@ fn has_body_assertion(values: &FormValues) -> bool {
 /// Replaces a keyword with the JSON assertion that was suggested for it.
 fn apply_suggestion(values: &mut FormValues, assertion: &str) {
     let mut keywords = values.lines(CONTAINS);
-    let stands_for = |keyword: &String| white_space::stands_for(assertion, keyword);
-    if let Some(at) = keywords.iter().position(stands_for) {
+    let replaces = |keyword: &String| white_space::replaces(assertion, keyword);
+    if let Some(at) = keywords.iter().position(replaces) {
         keywords.remove(at);
         values.set_lines(CONTAINS, keywords);
     }

@@ -3,7 +3,7 @@
 use askama::Template;
 use vigilmon_api::api;
 use vigilmon_api::api::Viewer;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_proto::convert::{span, time};
 use vigilmon_proto::v1;
 
@@ -57,7 +57,7 @@ impl Preview {
         };
         Ok(Self {
             since: HtmlTime::at(time(&report.since.unwrap_or_default())),
-            results: counted(report.results, "check result"),
+            results: pluralize(report.results, "check result"),
             comparison: report.comparison,
             policies: vec![
                 policy("Current policy", report.current),
@@ -77,8 +77,8 @@ impl Policy {
             settings: outcome.settings_text(has_scopes),
             totals: format!(
                 "{}, {}",
-                counted(outcome.incident_count, "incident"),
-                counted(outcome.notifications, "notification"),
+                pluralize(outcome.incident_count, "incident"),
+                pluralize(outcome.notifications, "notification"),
             ),
             is_truncated: shown.len() < outcome.incidents.len(),
             incidents: shown.iter().map(Row::new).collect(),

@@ -6,7 +6,7 @@ use vigilmon_common::duration;
 use vigilmon_common::incident::VoteState;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::phrase::split_notes;
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 
 use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::components::format::failing_since;
@@ -86,7 +86,7 @@ fn missing_votes(view: &View, directory: &Resources) -> Option<String> {
         .regions
         .iter()
         .filter(|it| !it.declines)
-        .filter(|it| matches!(it.standing, VoteState::Stale | VoteState::Abstaining))
+        .filter(|it| matches!(it.vote_state, VoteState::Stale | VoteState::Abstaining))
         .map(|it| directory.display_name(&it.region))
         .collect();
     let is_decided = !matches!(view.status, Status::Unknown | Status::Paused);
@@ -94,7 +94,7 @@ fn missing_votes(view: &View, directory: &Resources) -> Option<String> {
         format!(
             "no vote from {}, which leaves {} for a quorum of {}",
             missing.join(", "),
-            counted(view.eligible_regions() - missing.len(), "region"),
+            pluralize(view.eligible_regions() - missing.len(), "region"),
             view.required
         )
     })

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_api::api::{Catalog, Resources};
 use vigilmon_common::name::Region;
-use vigilmon_common::uptime::LATELY;
+use vigilmon_common::uptime::UPTIME_PERIODS;
 
 use super::order::Sort;
 use super::query::{LABEL_FILTERS_MAX, LabelFilter, OverviewQuery};
@@ -192,9 +192,9 @@ impl Controls {
         };
         let period = |index: usize| {
             let title = format!("Uptime: {}", uptime::PERIOD_LABELS[index]);
-            Choice::new(LATELY[index].0, &title)
+            Choice::new(UPTIME_PERIODS[index].0, &title)
         };
-        let periods = (0..LATELY.len()).map(period).collect();
+        let periods = (0..UPTIME_PERIODS.len()).map(period).collect();
         let periods = Menu {
             default: period(uptime::DEFAULT_PERIOD).value,
             ..Menu::new("period", "Uptime period", periods)

@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 
 use vigilmon_api::api::contains_folded;
-use vigilmon_common::decide::Remarks;
+use vigilmon_common::decide::StatusNotes;
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::composed;
-use vigilmon_common::uptime::LATELY;
+use vigilmon_common::uptime::UPTIME_PERIODS;
 
 use super::STATUSES;
 use super::order::Sort;
@@ -97,7 +97,7 @@ pub(crate) struct OverviewQuery {
     /// The tokens of the collapsed groups.
     pub(super) collapsed: Vec<String>,
     pub(super) sort: Sort,
-    /// An index into [`LATELY`].
+    /// An index into [`UPTIME_PERIODS`].
     pub(super) period: usize,
     pub(super) page: usize,
 }
@@ -116,7 +116,7 @@ impl OverviewQuery {
         let collapsed = params.all("collapsed").filter(|_| group.is_some());
         let collapsed = distinct(collapsed.map(truncated), COLLAPSED_MAX);
         let period = params.one("period");
-        let period = LATELY
+        let period = UPTIME_PERIODS
             .iter()
             .position(|(word, _)| word.eq_ignore_ascii_case(period));
         let filter = Filter::of(&LIST, params);
@@ -139,8 +139,8 @@ impl OverviewQuery {
     pub(super) fn list_filter(&self) -> Filter {
         let labels = self.labels.iter().map(|label| ("label", label.parameter()));
         let sort = (self.sort != Sort::default()).then(|| self.sort.parameter());
-        let period =
-            (self.period != uptime::DEFAULT_PERIOD).then(|| LATELY[self.period].0.to_owned());
+        let period = (self.period != uptime::DEFAULT_PERIOD)
+            .then(|| UPTIME_PERIODS[self.period].0.to_owned());
         let single = [
             ("type", self.kind.clone()),
             ("region", self.region.clone()),
@@ -209,7 +209,7 @@ impl OverviewQuery {
     }
 
     /// Whether a monitor passes all filters other than the status.
-    pub(crate) fn matches(&self, monitor: &CompactMonitor, remarks: Option<&Remarks>) -> bool {
+    pub(crate) fn matches(&self, monitor: &CompactMonitor, remarks: Option<&StatusNotes>) -> bool {
         let spec = &monitor.spec;
         let is_kind = |kind: &str| spec.kind.as_str() == kind;
         let has_region = |id: &str| spec.regions.iter().any(|region| region.as_str() == id);

@@ -11,10 +11,10 @@ use vigilmon_common::name::Region;
 use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::phrase::{split_notes, with_notes};
-use vigilmon_common::plural::counted;
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::silence::{self, Silence};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{LATELY, Percent, Uptime};
+use vigilmon_common::uptime::{Percent, UPTIME_PERIODS, Uptime};
 
 use super::STATUSES;
 use super::causes::Causes;
@@ -170,7 +170,7 @@ fn rows(
         found.map(|monitor| monitor.expand()).collect()
     };
     let created: Vec<_> = monitors.iter().map(|it| (it.id, it.created_at)).collect();
-    let uptimes = ctx.recent_uptime(&created, LATELY[query.period].1);
+    let uptimes = ctx.recent_uptime(&created, UPTIME_PERIODS[query.period].1);
     let (directory, readings) = (ctx.resources(), ctx.readings().read());
     let name = |region: &Region| directory.display_name(region);
     let mut row = |monitor: &Monitor, uptime: Uptime| {
@@ -233,7 +233,7 @@ fn rows(
 
 fn dependency_tag(id: MonitorId, causes: &Causes, directory: &Resources) -> Option<String> {
     if let Some(count) = causes.affected.get(&id) {
-        return Some(format!("{} affected", counted(*count, "dependent")));
+        return Some(format!("{} affected", pluralize(*count, "dependent")));
     }
     let cause = directory.watched_name(*causes.by_dependent.get(&id)?)?;
     Some(format!(
@@ -292,10 +292,14 @@ impl ExpiryTag {
 
 impl Votes {
     fn new(view: &View, name: &dyn Fn(&Region) -> String, title_max: usize) -> Self {
-        let votes: Vec<_> = view.regions.iter().map(|one| vote(one.standing)).collect();
+        let votes: Vec<_> = view
+            .regions
+            .iter()
+            .map(|one| vote(one.vote_state))
+            .collect();
         let part = |(expected, title): (&str, &str)| {
             let regions = view.regions.iter();
-            let regions = regions.filter(|one| vote(one.standing) == expected);
+            let regions = regions.filter(|one| vote(one.vote_state) == expected);
             let names: Vec<String> = regions.map(|one| name(&one.region)).collect();
             (!names.is_empty()).then(|| format!("{title}: {}", names.join(", ")))
         };
@@ -320,7 +324,7 @@ pub(crate) fn why(view: &View, name: &dyn Fn(&Region) -> String) -> String {
 
 /// The failure reasons and their regions, or why the state is unknown.
 fn current_problem(view: &View, name: &dyn Fn(&Region) -> String) -> String {
-    let failing = view.regions.iter().filter(|r| vote(r.standing) == "down");
+    let failing = view.regions.iter().filter(|r| vote(r.vote_state) == "down");
     let mut reasons: Vec<String> = Vec::new();
     let mut regions = Vec::new();
     for region in failing {
@@ -340,7 +344,7 @@ fn current_problem(view: &View, name: &dyn Fn(&Region) -> String) -> String {
     if view.regions.len() == 1 {
         return reasons;
     }
-    let (count, all) = (regions.len(), counted(view.eligible_regions(), "region"));
+    let (count, all) = (regions.len(), pluralize(view.eligible_regions(), "region"));
     // The count comes first, because wall cards cut off the end. The votes' tooltip has all names.
     match regions.join(", ") {
         _ if count > 1 && count == view.eligible_regions() => format!("{reasons} — all regions"),

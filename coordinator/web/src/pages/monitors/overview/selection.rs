@@ -11,7 +11,7 @@ use vigilmon_common::decide::{Readings, StatusSummary};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{LATELY, Percent};
+use vigilmon_common::uptime::{Percent, UPTIME_PERIODS};
 
 use super::causes::Causes;
 use super::order::{Sort, SortKey};
@@ -159,7 +159,7 @@ fn set_sort_values(ctx: &Viewer, query: &OverviewQuery, entries: &mut [Entry<'_>
         SortKey::Uptime => {
             let monitors = entries.iter().map(|entry| entry.listed);
             let monitors: Vec<_> = monitors.map(|one| (one.id, one.created_at)).collect();
-            let uptimes = ctx.recent_uptime(&monitors, LATELY[query.period].1);
+            let uptimes = ctx.recent_uptime(&monitors, UPTIME_PERIODS[query.period].1);
             for (entry, uptime) in entries.iter_mut().zip(uptimes) {
                 entry.value = uptime.uptime().map(Value::Uptime);
             }
@@ -293,7 +293,7 @@ mod tests {
     use std::sync::Arc;
 
     use vigilmon_common::decide::Status;
-    use vigilmon_common::monitor::{HttpDraft, Known, Monitor, MonitorDraft};
+    use vigilmon_common::monitor::{HttpDraft, Monitor, MonitorDraft, ValidationContext};
 
     use super::*;
 
@@ -309,7 +309,7 @@ mod tests {
             ..MonitorDraft::default()
         };
         let (id, created_at) = (MonitorId::from_bytes([number; 16]), Time::from_secs(0));
-        let spec = draft.check(&Known::default()).unwrap();
+        let spec = draft.check(&ValidationContext::default()).unwrap();
         CatalogEntry {
             id,
             created_at,

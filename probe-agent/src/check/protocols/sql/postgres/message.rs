@@ -33,6 +33,7 @@ pub(super) fn header(bytes: &[u8]) -> Option<(u8, usize)> {
     Some((*tag, length.checked_sub(4)?))
 }
 
+/// A message from the server.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) enum Message {
     Row(Value),

@@ -35,7 +35,7 @@ fn start(options: &Options) -> Up {
     let data = tempfile::tempdir().unwrap();
     let _kuma = Writer::start(data.path(), ROWS, "");
     let up = Up::start(options);
-    let file = up.folder().join("imported.yaml");
+    let file = up.directory().join("imported.yaml");
     std::fs::write(&file, import(data.path())).unwrap();
     up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
     up

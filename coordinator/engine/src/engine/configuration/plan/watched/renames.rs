@@ -27,11 +27,11 @@ impl Planner<'_> {
             (it.spec.name.clone(), hash)
         };
         let created = plan.monitors.iter().filter(|it| {
-            it.former.is_none() && !is_restored(ObjectKind::Monitor, &it.now.spec.name)
+            it.before.is_none() && !is_restored(ObjectKind::Monitor, &it.after.spec.name)
         });
         let renames = find_renames(
-            plan.gone.iter().map(|it| target(it)),
-            created.map(|it| target(&it.now)),
+            plan.removed_monitors.iter().map(|it| target(it)),
+            created.map(|it| target(&it.after)),
         );
         let names = input.monitors.outlines.iter().map(|it| it.name.as_deref());
         self.problems
@@ -39,11 +39,11 @@ impl Planner<'_> {
 
         let schedule = |it: &Heartbeat| (it.spec.name.clone(), it.spec.schedule.to_string());
         let created = plan.heartbeats.iter().filter(|it| {
-            it.former.is_none() && !is_restored(ObjectKind::Heartbeat, &it.now.spec.name)
+            it.before.is_none() && !is_restored(ObjectKind::Heartbeat, &it.after.spec.name)
         });
         let renames = find_renames(
-            plan.gone_heartbeats.iter().map(|it| schedule(it)),
-            created.map(|it| schedule(&it.now)),
+            plan.removed_heartbeats.iter().map(|it| schedule(it)),
+            created.map(|it| schedule(&it.after)),
         );
         let names = desired.heartbeats.iter().map(|it| it.name.as_deref());
         self.problems

@@ -3,7 +3,7 @@
 //! The API also resends older alerts. The dashboard does not, because nothing would resolve them.
 
 use vigilmon_api::api::delivery::{is_current_opening, resend_within};
-use vigilmon_api::api::{ApiError, DeliveryPlace, Editor};
+use vigilmon_api::api::{ApiError, DeliveryCursor, Editor};
 use vigilmon_common::notify::channel::Channel;
 
 use super::{ATTEMPTS, TEST_WAIT};
@@ -26,10 +26,10 @@ pub(super) async fn submit(
     }
     let delivery = values.one("delivery").to_owned();
     let listed = ctx
-        .deliveries(channel, DeliveryPlace::END, ATTEMPTS)
+        .deliveries(channel, DeliveryCursor::END, ATTEMPTS)
         .await?;
     let mut offered = listed.iter().filter(|it| is_current_opening(ctx, it));
-    if !offered.any(|it| it.row.to_string() == delivery) {
+    if !offered.any(|it| it.entry_id.to_string() == delivery) {
         return Err(ApiError::Rejected {
             message: "this notification can no longer be resent".to_owned(),
             hint: "only a recently delivered alert of an open incident can be resent".to_owned(),

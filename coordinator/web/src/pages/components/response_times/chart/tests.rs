@@ -2,16 +2,16 @@ use std::collections::BTreeMap;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::{
-    Author, IncidentLog, MonitorFacts, Resolution, Subject, TransitionKind,
+    Author, IncidentLog, MonitorDetails, Resolution, Subject, TransitionKind,
 };
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::outcome::{OutcomeKind, Reason, ReasonCode};
 use vigilmon_common::result::Phases;
-use vigilmon_common::uptime::LATELY;
+use vigilmon_common::uptime::UPTIME_PERIODS;
 
 use super::*;
 
-/// An entry of [`LATELY`].
+/// An entry of [`UPTIME_PERIODS`].
 type Period = (&'static str, Duration);
 
 fn now() -> Time {
@@ -21,12 +21,12 @@ fn now() -> Time {
 fn regions(count: usize) -> Vec<(Region, String)> {
     let all = ["ap-east", "eu-north", "eu-west", "us-east", "us-west"];
     let all = all.into_iter().take(count);
-    let named = all.map(|id| {
+    let affected_regions = all.map(|id| {
         let region = Region::parse(id).unwrap();
         let name = region.display_name();
         (region, name)
     });
-    named.collect()
+    affected_regions.collect()
 }
 
 fn summary(took_ms: &[u64], down: u32) -> Summary {
@@ -34,9 +34,9 @@ fn summary(took_ms: &[u64], down: u32) -> Summary {
         down,
         ..Summary::default()
     };
-    for took in took_ms {
-        let took = Duration::from_millis(*took);
-        summary.add(OutcomeKind::Up, took, &Phases::default());
+    for duration in took_ms {
+        let duration = Duration::from_millis(*duration);
+        summary.add(OutcomeKind::Up, duration, &Phases::default());
     }
     summary
 }
@@ -73,7 +73,7 @@ fn paths(html: &str, class: &str) -> Vec<String> {
 
 #[test]
 fn a_line_has_gaps_where_data_is_missing() {
-    let (week, regions) = (LATELY[1], regions(1));
+    let (week, regions) = (UPTIME_PERIODS[1], regions(1));
     let times: Vec<Time> = span(week).points().collect();
     let point = |n: usize| ((regions[0].0.clone(), times[n]), summary(&[100], 0));
     let points: Points = [0, 1, 2, 40, 41, 83].map(point).into();
@@ -89,7 +89,7 @@ fn a_line_has_gaps_where_data_is_missing() {
 
 #[test]
 fn a_monitor_that_is_checked_rarely_has_a_line_too() {
-    let (day, regions) = (LATELY[0], regions(1));
+    let (day, regions) = (UPTIME_PERIODS[0], regions(1));
     let hourly = span(day).points().step_by(4);
     let points = hourly.map(|at| ((regions[0].0.clone(), at), summary(&[100], 0)));
     let points: Points = points.collect();
@@ -104,7 +104,7 @@ fn a_monitor_that_is_checked_rarely_has_a_line_too() {
 #[test]
 fn an_axis_of_days_ends_with_today() {
     let late = Time::parse_rfc3339("2026-03-08T23:50:00Z").unwrap();
-    for (word, length) in LATELY.into_iter().skip(1) {
+    for (word, length) in UPTIME_PERIODS.into_iter().skip(1) {
         let span = SteppedSpan::last(length, late);
         let part = Chart::new(span, HOUR, &[], &Points::new(), &[], String::new());
         assert!(part.axis[4].contains("8 Mar"), "{word}");
@@ -128,7 +128,7 @@ fn only_a_short_axis_has_seconds() {
 
 #[test]
 fn a_chart_with_values_is_focusable_and_announces_the_newest() {
-    let (quarter, regions) = (LATELY[3], regions(2));
+    let (quarter, regions) = (UPTIME_PERIODS[3], regions(2));
     let point = |at: Time| ((regions[0].0.clone(), at), summary(&[84], 0));
     let points: Points = span(quarter).points().map(point).collect();
     let html = render(quarter, &regions, &points, &[]);
@@ -139,7 +139,7 @@ fn a_chart_with_values_is_focusable_and_announces_the_newest() {
 
 #[test]
 fn regions_share_one_chart_and_differ_in_their_dashes() {
-    let (day, regions) = (LATELY[0], regions(4));
+    let (day, regions) = (UPTIME_PERIODS[0], regions(4));
     let at = span(day).from;
     let point = |(region, _): &(Region, String)| ((region.clone(), at), summary(&[84], 0));
     let points: Points = regions.iter().map(point).collect();
@@ -171,8 +171,8 @@ fn the_scale_uses_round_numbers_with_units() {
 }
 
 /// An incident that started the given number of hours ago.
-fn incident(scope: Scope, named: &[&Region], hours: u32) -> IncidentLog {
-    let facts = MonitorFacts {
+fn incident(scope: Scope, affected_regions: &[&Region], hours: u32) -> IncidentLog {
+    let facts = MonitorDetails {
         id: MonitorId::from_bytes([1; 16]),
         name: "api".to_owned(),
         kind: "http".to_owned(),
@@ -192,9 +192,19 @@ fn incident(scope: Scope, named: &[&Region], hours: u32) -> IncidentLog {
         started,
         started,
     );
-    let named = named.iter().map(|region| (*region).clone()).collect();
+    let affected_regions = affected_regions
+        .iter()
+        .map(|region| (*region).clone())
+        .collect();
     let mut log = IncidentLog::default();
-    log.begin(Incident { named, ..incident }, None, started);
+    log.begin(
+        Incident {
+            affected_regions,
+            ..incident
+        },
+        None,
+        started,
+    );
     log
 }
 
@@ -206,7 +216,7 @@ fn closed(mut log: IncidentLog, after: Duration) -> Arc<Incident> {
 
 #[test]
 fn even_short_outages_are_shaded_by_their_scope() {
-    let (quarter, regions) = (LATELY[3], regions(2));
+    let (quarter, regions) = (UPTIME_PERIODS[3], regions(2));
     let minutes = Duration::from_mins;
     let incidents = [
         closed(incident(Scope::Global, &[], 1000), minutes(5)),
@@ -245,9 +255,9 @@ fn an_outage_that_became_regional_shades_the_others_until_then() {
 fn markup_in_a_name_is_escaped() {
     let mut regions = regions(1);
     regions[0].1 = "<script>alert(1)</script>\"&".to_owned();
-    let at = span(LATELY[0]).from;
+    let at = span(UPTIME_PERIODS[0]).from;
     let points = Points::from([((regions[0].0.clone(), at), summary(&[5], 0))]);
-    let html = render(LATELY[0], &regions, &points, &[]);
+    let html = render(UPTIME_PERIODS[0], &regions, &points, &[]);
     assert!(!html.contains("<script"), "{html}");
     assert_eq!(html.matches("&#60;script&#62;").count(), 2, "{html}");
 }
@@ -265,12 +275,12 @@ fn a_point_shows_its_failure_count() {
 
 #[test]
 fn ninety_days_of_five_regions_are_below_60_kb() {
-    let (quarter, regions) = (LATELY[3], regions(5));
+    let (quarter, regions) = (UPTIME_PERIODS[3], regions(5));
     let mut points = Points::new();
     for (day, at) in (0..).zip(span(quarter).points()) {
         for (n, (region, _)) in (0..).zip(&regions) {
-            let took = [1100 + day * 7 % 900 + n, 2900 + day * 13 % 800];
-            points.insert((region.clone(), at), summary(&took, 0));
+            let duration = [1100 + day * 7 % 900 + n, 2900 + day * 13 % 800];
+            points.insert((region.clone(), at), summary(&duration, 0));
         }
     }
     let html = render(quarter, &regions, &points, &[]);

@@ -14,7 +14,7 @@ use vigilmon_model::id::{IncidentId, MonitorId};
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
-use super::{ABOUT, Unjudged, last_pass};
+use super::{ABOUT, Unevaluated, last_pass};
 use crate::decide::View;
 use crate::incident::{AFFECTED_MAX, Incident, Resolution, Subject};
 
@@ -49,7 +49,7 @@ impl Groups {
     /// Removes the monitors whose report has ended, and returns the others by incident.
     pub fn remaining<'a>(
         &mut self,
-        found: &BTreeMap<MonitorId, Unjudged>,
+        found: &BTreeMap<MonitorId, Unevaluated>,
         view: impl Fn(MonitorId) -> Option<&'a View>,
         now: Time,
     ) -> BTreeMap<IncidentId, Vec<MonitorId>> {
@@ -105,9 +105,9 @@ impl Groups {
     }
 }
 
-/// The `about` field of the open incident with this number. Numbers are reused.
+/// The `resource` field of the open incident with this number. Numbers are reused.
 #[must_use]
-pub fn about(number: usize) -> String {
+pub fn resource(number: usize) -> String {
     match number {
         1 => ABOUT.to_owned(),
         _ => format!("{ABOUT}/{number}"),

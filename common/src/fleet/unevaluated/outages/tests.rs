@@ -15,13 +15,13 @@ fn regions(names: &[&str]) -> BTreeSet<Region> {
 fn view(status: Status, vote_states: [VoteState; 3]) -> View {
     let region = |(region, vote_state)| RegionView {
         region,
-        standing: vote_state,
+        vote_state,
         age: None,
-        took: None,
+        duration: None,
         declines: false,
         outcome: None,
         reason: None,
-        because: String::new(),
+        no_vote_reason: String::new(),
     };
     View {
         status,
@@ -102,13 +102,13 @@ fn groups_keep_their_interval_when_the_clock_is_set() {
 fn the_summary_lists_the_monitors_and_the_missing_regions() {
     let view = view(Status::Unknown, [Failing, Stale, Abstaining]);
     let monitors = [("api", &view), ("web", &view)];
-    let cause = cause(about(1), &monitors, &regions(&["a"]), at(20));
+    let cause = cause(resource(1), &monitors, &regions(&["a"]), at(20));
     assert_eq!(
         cause.summary,
         "api, web are down in every reporting region (no quorum: no agent in b, c)"
     );
     assert_eq!(cause.since, at(7));
-    assert!(Region::parse(&cause.about).is_err());
+    assert!(Region::parse(&cause.resource).is_err());
 }
 
 #[test]

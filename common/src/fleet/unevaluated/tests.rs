@@ -4,13 +4,13 @@ use crate::decide::Status;
 fn region(id: &str, vote_state: VoteState, reason: Option<Reason>) -> RegionView {
     RegionView {
         region: Region::parse(id).unwrap(),
-        standing: vote_state,
+        vote_state,
         age: None,
-        took: None,
+        duration: None,
         declines: false,
         outcome: None,
         reason,
-        because: "no vote yet".to_owned(),
+        no_vote_reason: "no vote yet".to_owned(),
     }
 }
 
@@ -41,14 +41,14 @@ fn at(secs: i64) -> Time {
     Time::from_secs(secs)
 }
 
-fn found(monitors: &[(u8, &str, &str)]) -> BTreeMap<MonitorId, Unjudged> {
+fn found(monitors: &[(u8, &str, &str)]) -> BTreeMap<MonitorId, Unevaluated> {
     let entry = |&(id, name, reason): &(u8, &str, &str)| {
-        let unjudged = Unjudged {
+        let unevaluated = Unevaluated {
             name: name.to_owned(),
             reason: reason.to_owned(),
-            told_after: TOLD_AFTER,
+            report_delay: REPORT_DELAY,
         };
-        (MonitorId::from_bytes([id; 16]), unjudged)
+        (MonitorId::from_bytes([id; 16]), unevaluated)
     };
     monitors.iter().map(entry).collect()
 }
@@ -61,7 +61,7 @@ fn a_lost_region_does_not_cover_a_fault_in_another_region() {
         region("us-east", VoteState::Stale, None),
     ]);
     let interval = Duration::from_secs(30);
-    let find = |lost: &str| Unjudged::find("api", interval, &view, |it| it.as_str() != lost);
+    let find = |lost: &str| Unevaluated::find("api", interval, &view, |it| it.as_str() != lost);
     assert_eq!(
         find("eu-west"),
         None,
@@ -70,7 +70,7 @@ fn a_lost_region_does_not_cover_a_fault_in_another_region() {
     for lost in ["us-east", "none"] {
         let found = find(lost).unwrap();
         assert_eq!(found.reason, "the resolver does not answer");
-        assert_eq!(found.told_after, FAULT_REPORTED_AFTER);
+        assert_eq!(found.report_delay, FAULT_REPORTED_AFTER);
     }
 }
 
@@ -78,9 +78,9 @@ fn a_lost_region_does_not_cover_a_fault_in_another_region() {
 fn a_failed_domain_lookup_is_reported_with_its_reason_after_a_retry() {
     let reason = Reason::new(ReasonCode::DomainUnknown, "HTTP 429");
     let view = unknown(vec![region("eu-west", VoteState::Stale, Some(reason))]);
-    let found = Unjudged::find("shop", Duration::from_secs(30), &view, |_| true).unwrap();
+    let found = Unevaluated::find("shop", Duration::from_secs(30), &view, |_| true).unwrap();
     assert_eq!(found.reason, "HTTP 429");
-    assert!(found.told_after > rdap::RETRY_AFTER);
+    assert!(found.report_delay > rdap::RETRY_AFTER);
 }
 
 #[test]
@@ -88,9 +88,9 @@ fn an_inconclusive_script_is_reported_with_its_reason_at_any_interval() {
     for code in [ReasonCode::ScriptUnavailable, ReasonCode::ScriptUnknown] {
         let reason = Some(Reason::new(code, "cause"));
         let view = unknown(vec![region("db", VoteState::Abstaining, reason)]);
-        let found = Unjudged::find("disk", Duration::from_secs(3600), &view, |_| true).unwrap();
+        let found = Unevaluated::find("disk", Duration::from_secs(3600), &view, |_| true).unwrap();
         assert_eq!(
-            (&*found.reason, found.told_after),
+            (&*found.reason, found.report_delay),
             ("cause", FAULT_REPORTED_AFTER)
         );
     }
@@ -116,16 +116,16 @@ fn outstanding_results_extend_the_reporting_delay() {
         region("us-east", VoteState::Abstaining, None),
     ]);
     let hour = Duration::from_secs(3600);
-    let found = Unjudged::find("api", hour, &view, |_| true).unwrap();
+    let found = Unevaluated::find("api", hour, &view, |_| true).unwrap();
     assert_eq!(found.reason, "no vote yet");
-    assert_eq!(found.told_after, TOLD_AFTER + hour * 2);
+    assert_eq!(found.report_delay, REPORT_DELAY + hour * 2);
 }
 
 #[test]
 fn a_rejection_is_the_regions_reason_unless_another_agent_votes() {
     let reject = Reject {
         monitor: MonitorId::from_bytes([1; 16]),
-        why: RejectWhy::AddressDenied,
+        reason: MonitorRejectionReason::AddressDenied,
         text: "10.0.0.7 is private".to_owned(),
     };
     let mut view = unknown(vec![
@@ -138,7 +138,11 @@ fn a_rejection_is_the_regions_reason_unless_another_agent_votes() {
     assert_eq!(view.regions[0].reason, None);
     let reason = view.regions[1].reason.as_ref().unwrap();
     assert_eq!(reason.code, ReasonCode::AddressDenied);
-    assert!(view.regions[1].because.contains("10.0.0.7 is private"));
+    assert!(
+        view.regions[1]
+            .no_vote_reason
+            .contains("10.0.0.7 is private")
+    );
 }
 
 #[test]
@@ -178,7 +182,7 @@ fn a_reconnect_without_results_keeps_the_monitor_listed() {
     assert_eq!(watch.due(&api, at(1300)).len(), 1);
     for entry in api.values_mut() {
         entry.reason = "no vote yet".to_owned();
-        entry.told_after = Duration::from_secs(7200);
+        entry.report_delay = Duration::from_secs(7200);
     }
     assert_eq!(watch.due(&api, at(1310)).len(), 1);
 }
@@ -197,10 +201,10 @@ fn the_reporting_delay_also_runs_during_the_warm_up() {
 fn a_long_summary_is_abbreviated() {
     let names: Vec<_> = (0..200).map(|n| format!("monitor-{n:03}")).collect();
     let reasons: Vec<_> = (0..10).map(|n| format!("{n}{}", "x".repeat(300))).collect();
-    let many = names.iter().enumerate().map(|(n, name)| Unjudged {
+    let many = names.iter().enumerate().map(|(n, name)| Unevaluated {
         name: name.clone(),
         reason: reasons[n % 10].clone(),
-        told_after: TOLD_AFTER,
+        report_delay: REPORT_DELAY,
     });
     let many: Vec<_> = many.collect();
     let text = summary(many.iter());

@@ -30,7 +30,7 @@ const DOWN_FOR: Duration = Duration::from_secs(10);
 const UP_FOR: Duration = Duration::from_secs(30);
 /// After a notification, further outages are collected for this long.
 const GROUP_INTERVAL: Duration = Duration::from_secs(30);
-/// Starts the `about` field of these incidents. A region name cannot contain a slash.
+/// Starts the `resource` field of these incidents. A region name cannot contain a slash.
 pub(crate) const ABOUT_PREFIX: &str = "outage/";
 
 /// The state of a monitor that is down below its quorum, or was reported as such.
@@ -125,7 +125,7 @@ impl Outages {
     pub fn condition(&self, view: &View, with_agents: &BTreeSet<Region>, now: Time) -> Condition {
         let count = |vote_state| {
             let regions = view.regions.iter();
-            regions.filter(|r| r.standing == vote_state).count()
+            regions.filter(|r| r.vote_state == vote_state).count()
         };
         let (failing, passing) = (count(VoteState::Failing), count(VoteState::Passing));
         let missing = missing_regions(view, with_agents).count();
@@ -158,7 +158,7 @@ impl Outages {
         // After a restart, the last vote of an agent that has stopped checking counts again.
         let has_passed = |r: &RegionView| {
             let is_recent = r.age.is_none_or(|age| age <= spec.interval + spec.timeout);
-            r.standing == VoteState::Passing && (r.took.is_some() || is_recent)
+            r.vote_state == VoteState::Passing && (r.duration.is_some() || is_recent)
         };
         match (unreported, self.condition(view, with_agents, now)) {
             _ if incident.is_some_and(|it| it.reports_outage(now)) => Condition::Superseded,
@@ -222,7 +222,7 @@ pub fn monitors_of(incident: &Incident) -> Option<&[String]> {
     match &incident.subject {
         Subject::System(facts)
             if incident.reason.code == ReasonCode::RegionLost
-                && facts.about.starts_with(ABOUT_PREFIX) =>
+                && facts.resource.starts_with(ABOUT_PREFIX) =>
         {
             Some(&facts.affected)
         }
@@ -238,16 +238,16 @@ pub fn is_active(incident: &Incident) -> bool {
         && (incident.is_open() || incident.resolution == Some(Resolution::Forced))
 }
 
-/// The `about` field of the open incident with this number. Numbers are reused.
+/// The `resource` field of the open incident with this number. Numbers are reused.
 #[must_use]
-pub fn about(number: usize) -> String {
+pub fn resource(number: usize) -> String {
     format!("{ABOUT_PREFIX}{number}")
 }
 
 /// Describes a group of monitors, given by name.
 #[must_use]
 pub fn cause(
-    about: String,
+    resource: String,
     monitors: &[(&str, &View)],
     with_agents: &BTreeSet<Region>,
     now: Time,
@@ -265,7 +265,7 @@ pub fn cause(
             .filter(|r| !super::is_redundant(r))
     };
     let lack = if missing.is_empty() {
-        let others = regions().filter(|r| r.standing != VoteState::Failing);
+        let others = regions().filter(|r| r.vote_state != VoteState::Failing);
         missing.extend(others.map(|r| r.region.as_str()));
         "no conclusive result"
     } else if regions().any(|r| r.declines) {
@@ -277,7 +277,7 @@ pub fn cause(
         true => String::new(),
         false => format!(": {lack} in {}", abbreviated(missing)),
     };
-    let failing = regions().filter(|r| r.standing == VoteState::Failing);
+    let failing = regions().filter(|r| r.vote_state == VoteState::Failing);
     let mut reasons = failing.filter_map(|r| r.reason.as_ref());
     let reason = match reasons.next() {
         Some(first) if reasons.all(|it| it == first) => format!(": {first}"),
@@ -291,7 +291,7 @@ pub fn cause(
     let since = views().filter_map(|view| view.failing_since).min();
     Cause {
         code: ReasonCode::RegionLost,
-        about,
+        resource,
         summary,
         affected: names().map(str::to_owned).collect(),
         since: since.unwrap_or(now),

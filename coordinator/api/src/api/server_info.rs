@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use vigilmon_common::cluster::{Identity, Listed};
+use vigilmon_common::cluster::{CoordinatorRecord, Identity};
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_engine::smtp::Smtp;
 
@@ -14,7 +14,7 @@ use super::{ApiError, Result};
 /// The coordinators that share the store.
 #[async_trait]
 pub trait Coordinators: Send + Sync {
-    async fn list(&self) -> anyhow::Result<Vec<Listed>>;
+    async fn list(&self) -> anyhow::Result<Vec<CoordinatorRecord>>;
 
     /// Succeeds if the coordinator responds at its address.
     async fn reach(&self, other: &Identity) -> anyhow::Result<()>;
@@ -30,7 +30,7 @@ pub struct Enrollment {
 
 /// The coordinator's environment, for diagnostics and join tokens.
 #[derive(Clone, Default)]
-pub struct Surroundings {
+pub struct ServerInfo {
     pub smtp: Option<Smtp>,
     /// Whether self-service sign-up is enabled.
     pub sign_up: bool,
@@ -44,8 +44,8 @@ pub struct Surroundings {
     pub enrollment: Option<Enrollment>,
 }
 
-impl Surroundings {
-    pub(crate) async fn coordinators(&self) -> Result<Vec<Listed>> {
+impl ServerInfo {
+    pub(crate) async fn coordinators(&self) -> Result<Vec<CoordinatorRecord>> {
         let Some(coordinators) = &self.coordinators else {
             return Ok(Vec::new());
         };

@@ -7,25 +7,25 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Marked};
+use vigilmon_common::uptime::{MarkState, UptimeMark};
 
 /// The marks that have ended, from `from` on.
 #[derive(Debug)]
-pub(super) struct OlderMarks {
+pub(super) struct OlderUptimeMarks {
     project: ProjectId,
     from: Time,
-    running: Vec<Mark>,
-    by_monitor: HashMap<MonitorId, Vec<Mark>>,
+    running: Vec<UptimeMark>,
+    by_monitor: HashMap<MonitorId, Vec<UptimeMark>>,
 }
 
-impl OlderMarks {
-    pub(super) fn new(project: ProjectId, from: Time, marks: Vec<Mark>) -> Self {
+impl OlderUptimeMarks {
+    pub(super) fn new(project: ProjectId, from: Time, marks: Vec<UptimeMark>) -> Self {
         let (mut running, mut by_monitor) = (Vec::new(), HashMap::<_, Vec<_>>::new());
         // The in-memory log has the current state of those that have not ended.
         for mark in marks.into_iter().filter(|mark| mark.to.is_some()) {
-            match mark.what {
-                Marked::Running => running.push(mark),
-                Marked::Unjudged(id) | Marked::Down(id, _) => {
+            match mark.state {
+                MarkState::Running => running.push(mark),
+                MarkState::Unevaluated(id) | MarkState::Down(id, _) => {
                     by_monitor.entry(id).or_default().push(mark);
                 }
             }
@@ -39,7 +39,7 @@ impl OlderMarks {
     }
 
     /// The marks that affect the uptime of these monitors.
-    pub(super) fn of(&self, monitors: &[MonitorId]) -> Vec<Mark> {
+    pub(super) fn of(&self, monitors: &[MonitorId]) -> Vec<UptimeMark> {
         let own = monitors.iter().filter_map(|id| self.by_monitor.get(id));
         self.running.iter().chain(own.flatten()).copied().collect()
     }
@@ -47,19 +47,19 @@ impl OlderMarks {
 
 /// The latest read. The task that writes the marks clears it every minute.
 #[derive(Clone, Debug, Default)]
-pub(super) struct OlderMarksCache(Arc<Mutex<Option<Arc<OlderMarks>>>>);
+pub(super) struct OlderUptimeMarksCache(Arc<Mutex<Option<Arc<OlderUptimeMarks>>>>);
 
-impl OlderMarksCache {
-    pub(super) fn get(&self, project: ProjectId, from: Time) -> Option<Arc<OlderMarks>> {
+impl OlderUptimeMarksCache {
+    pub(super) fn get(&self, project: ProjectId, from: Time) -> Option<Arc<OlderUptimeMarks>> {
         let cached = self.lock().clone();
         cached.filter(|it| it.project == project && it.from <= from)
     }
 
-    pub(super) fn set(&self, marks: Option<Arc<OlderMarks>>) {
+    pub(super) fn set(&self, marks: Option<Arc<OlderUptimeMarks>>) {
         *self.lock() = marks;
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Arc<OlderMarks>>> {
+    fn lock(&self) -> MutexGuard<'_, Option<Arc<OlderUptimeMarks>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -71,8 +71,12 @@ mod tests {
     #[test]
     fn the_cache_serves_only_its_project_and_period() {
         let (project, from) = (ProjectId::DEFAULT, Time::from_secs(100));
-        let cache = OlderMarksCache::default();
-        cache.set(Some(Arc::new(OlderMarks::new(project, from, Vec::new()))));
+        let cache = OlderUptimeMarksCache::default();
+        cache.set(Some(Arc::new(OlderUptimeMarks::new(
+            project,
+            from,
+            Vec::new(),
+        ))));
         assert!(cache.get(project, from).is_some());
         assert!(cache.get(project, Time::from_secs(101)).is_some());
         assert!(cache.get(project, Time::from_secs(99)).is_none());
@@ -84,14 +88,14 @@ mod tests {
         let [own, other] = [1, 2].map(|n| MonitorId::from_bytes([n; 16]));
         let ended = Some(Time::from_secs(2));
         let marks = [
-            (Marked::Running, ended),
-            (Marked::Unjudged(own), ended),
-            (Marked::Unjudged(own), None),
-            (Marked::Unjudged(other), ended),
+            (MarkState::Running, ended),
+            (MarkState::Unevaluated(own), ended),
+            (MarkState::Unevaluated(own), None),
+            (MarkState::Unevaluated(other), ended),
         ];
         let from = Time::from_secs(1);
-        let marks = marks.map(|(what, to)| Mark { what, from, to });
-        let older = OlderMarks::new(ProjectId::DEFAULT, from, marks.to_vec());
+        let marks = marks.map(|(state, to)| UptimeMark { state, from, to });
+        let older = OlderUptimeMarks::new(ProjectId::DEFAULT, from, marks.to_vec());
         assert_eq!(older.of(&[own]), marks[..2]);
     }
 }

@@ -6,12 +6,12 @@ use rcgen::{CertificateParams, KeyPair};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
 use vigilmon_model::address::AddressPolicy;
-use vigilmon_model::monitor::{HttpDraft, OwnCertificatesDraft};
+use vigilmon_model::monitor::{CustomCertificatesDraft, HttpDraft};
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::secure::{Issuer, authority, config, identity, serve_tls};
 use super::support::*;
-use crate::probe::Checked;
+use crate::probe::CheckOutput;
 
 /// A server configuration that requires a client certificate issued by `clients`.
 fn serving_clients_of(clients: &Issuer, root: &Issuer) -> ServerConfig {
@@ -36,10 +36,10 @@ fn client_of(issuer: &Issuer) -> (String, String) {
     (certificate.pem(), key.serialize_pem())
 }
 
-async fn check(port: u16, own: OwnCertificatesDraft) -> Checked {
+async fn check(port: u16, own: CustomCertificatesDraft) -> CheckOutput {
     let checker = checker_of(AddressPolicy::local(), Vec::new());
     let http = HttpDraft {
-        own,
+        certificates: own,
         ..HttpDraft::default()
     };
     let url = format!("https://localhost:{port}/");
@@ -55,9 +55,9 @@ async fn check(port: u16, own: OwnCertificatesDraft) -> Checked {
 async fn a_custom_ca_is_trusted_only_for_its_monitor() {
     let root = authority();
     let (address, _) = serve_tls(config(identity(&root, "localhost", |_| {}), &[b"http/1.1"]));
-    let trusting = OwnCertificatesDraft {
+    let trusting = CustomCertificatesDraft {
         authorities: Some(root.pem()),
-        ..OwnCertificatesDraft::default()
+        ..CustomCertificatesDraft::default()
     };
     let up = check(address.port(), trusting).await;
     assert_eq!(up.outcome, Outcome::Up, "{up:?}");
@@ -65,7 +65,7 @@ async fn a_custom_ca_is_trusted_only_for_its_monitor() {
         up.certificate.is_some(),
         "the result includes the certificate"
     );
-    let down = check(address.port(), OwnCertificatesDraft::default()).await;
+    let down = check(address.port(), CustomCertificatesDraft::default()).await;
     let code = down.outcome.reason().map(|reason| reason.code);
     assert_eq!(code, Some(ReasonCode::TlsUntrusted), "{down:?}");
 }
@@ -74,7 +74,7 @@ async fn a_custom_ca_is_trusted_only_for_its_monitor() {
 async fn the_client_certificate_is_sent_on_request() {
     let (root, clients) = (authority(), authority());
     let (address, _) = serve_tls(serving_clients_of(&clients, &root));
-    let showing = |(certificate, key): (String, String)| OwnCertificatesDraft {
+    let showing = |(certificate, key): (String, String)| CustomCertificatesDraft {
         authorities: Some(root.pem()),
         certificate: Some(certificate),
         key: Some(key.into()),
@@ -99,7 +99,7 @@ async fn a_redirect_to_another_host_keeps_the_ca_and_drops_the_client_certificat
         let (from, _) = serve_response(response("302 Found", &[location.as_str()], b""));
         let (certificate, key) = client_of(&clients);
         let http = HttpDraft {
-            own: OwnCertificatesDraft {
+            certificates: CustomCertificatesDraft {
                 authorities: Some(root.pem()),
                 certificate: Some(certificate),
                 key: Some(key.into()),
@@ -146,7 +146,7 @@ async fn a_rejected_client_certificate_is_explained() {
         let mut params = CertificateParams::new(vec!["check".to_owned()]).unwrap();
         params.not_before = rcgen::date_time_ymd(from, 1, 1);
         params.not_after = rcgen::date_time_ymd(until, 1, 1);
-        let own = OwnCertificatesDraft {
+        let own = CustomCertificatesDraft {
             authorities: Some(root.pem()),
             certificate: Some(params.signed_by(&key, &clients).unwrap().pem()),
             key: Some(key.serialize_pem().into()),
@@ -170,7 +170,7 @@ async fn a_client_certificate_without_the_client_usage_is_explained() {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(vec!["check".to_owned()]).unwrap();
         params.extended_key_usages = usages;
-        let own = OwnCertificatesDraft {
+        let own = CustomCertificatesDraft {
             authorities: Some(root.pem()),
             certificate: Some(params.signed_by(&key, &root).unwrap().pem()),
             key: Some(key.serialize_pem().into()),

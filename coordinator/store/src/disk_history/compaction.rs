@@ -14,7 +14,7 @@ use vigilmon_common::response_times::HOUR;
 use vigilmon_common::time::Time;
 
 use super::read::unreadable;
-use super::{SEALED, key, merge, summaries};
+use super::{LAST_COMPACTED, key, merge, summaries};
 use crate::error::Cause;
 use crate::history::{day_of, is_too_recent};
 use crate::record::results;
@@ -28,16 +28,16 @@ const PASS_BYTES: usize = 48 * 1024 * 1024;
 const CHUNK_RESULTS: usize = 64;
 
 /// The number of the last sealed group. Readers must skip the log up to it.
-pub(super) fn sealed(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
-    let value = tables.get(Table::Meta, SEALED)?;
+pub(super) fn last_compacted(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
+    let value = tables.get(Table::Meta, LAST_COMPACTED)?;
     Ok(value.and_then(|no| key::chunk_no(&no)).unwrap_or_default())
 }
 
 /// Seals the groups up to `applied` whose results are old enough. Returns the number of results.
-pub(super) fn seal(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result<usize, Cause> {
+pub(super) fn compact(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result<usize, Cause> {
     let mut total = 0;
     loop {
-        let first = HistoryNo(sealed(tables)?.0 + 1);
+        let first = HistoryNo(last_compacted(tables)?.0 + 1);
         let pass = choose(tables, first, applied, now)?;
         let Some(last) = pass.last else {
             return Ok(total);
@@ -54,7 +54,7 @@ pub(super) fn seal(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result
                 }
             }
         }
-        let end = (Table::Meta, SEALED.to_vec(), Some(key::chunk(last)));
+        let end = (Table::Meta, LAST_COMPACTED.to_vec(), Some(key::chunk(last)));
         tables.write(vec![end], true)?;
         tables.trim(Table::Log, &key::chunk_after(last))?;
         total += pass.results;

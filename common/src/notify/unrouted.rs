@@ -21,7 +21,7 @@ use vigilmon_model::shell::shell_word;
 
 use crate::heartbeat::Heartbeat;
 use crate::notify::channel::event;
-use crate::notify::matching::{Case, asks_for, picks};
+use crate::notify::matching::{MatchInput, includes_event, select_channels};
 use crate::notify::routing::Routing;
 use crate::notify::routing_cache::RoutingCache;
 use crate::notify::steps;
@@ -104,7 +104,7 @@ pub struct Unrouted {
 }
 
 /// Finds all unrouted monitors and heartbeats.
-pub fn unheard<'a>(watched: impl IntoIterator<Item = Watched<'a>>, routing: &Routing) -> Unrouted {
+pub fn unrouted<'a>(watched: impl IntoIterator<Item = Watched<'a>>, routing: &Routing) -> Unrouted {
     let found = find_unrouted(watched, routing);
     of(found.into_values(), routing)
 }
@@ -182,14 +182,14 @@ fn with_remedy(found: &[Watched<'_>], routing: &Routing) -> Unrouted {
 
 /// Whether only its severity keeps a monitor's outages from a call channel.
 fn would_call(monitor: &Watched<'_>, routing: &Routing) -> bool {
-    let critical = Case::outage(monitor.name, monitor.labels, Severity::Critical);
+    let critical = MatchInput::outage(monitor.name, monitor.labels, Severity::Critical);
     let is_call = |id| {
         routing
             .channels
             .get(&id)
             .is_some_and(|it| it.kind.is_call())
     };
-    let mut picked = picks(&critical, monitor.notify, routing).into_iter();
+    let mut picked = select_channels(&critical, monitor.notify, routing).into_iter();
     monitor.severity != Severity::Critical && picked.any(|(channel, _)| is_call(channel))
 }
 
@@ -213,24 +213,28 @@ fn find_unrouted<'a>(
 
 /// Whether the outages of a monitor reach a channel.
 pub(super) fn is_routed(monitor: &Watched<'_>, cache: &mut RoutingCache<'_>) -> bool {
-    let case = Case::outage(monitor.name, monitor.labels, monitor.severity);
+    let case = MatchInput::outage(monitor.name, monitor.labels, monitor.severity);
     cache.get(monitor, event::OPENED, |routing| {
         has_recipient(&case, monitor.notify, routing)
     })
 }
 
 /// Whether the opening of an incident reaches a channel, immediately or through an escalation step.
-pub(crate) fn has_recipient(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> bool {
-    let mut immediate = picks(case, notify, routing).into_iter();
+pub(crate) fn has_recipient(
+    case: &MatchInput<'_>,
+    notify: &[ChannelId],
+    routing: &Routing,
+) -> bool {
+    let mut immediate = select_channels(case, notify, routing).into_iter();
     let is_notified = immediate.any(|(channel, rule)| {
-        asks_for(rule.events(), event::OPENED) && is_deliverable(channel, case, routing)
+        includes_event(rule.events(), event::OPENED) && is_deliverable(channel, case, routing)
     });
-    let mut later = steps::wanted(case, routing, |_| false).into_keys();
+    let mut later = steps::earliest(case, routing, |_| false).into_keys();
     is_notified || later.any(|channel| is_deliverable(channel, case, routing))
 }
 
 /// Whether the channel or its fallback is enabled, and does not skip the case.
-fn is_deliverable(channel: ChannelId, case: &Case<'_>, routing: &Routing) -> bool {
+fn is_deliverable(channel: ChannelId, case: &MatchInput<'_>, routing: &Routing) -> bool {
     let is_on = |id| {
         let channel = routing.channels.get(&id);
         channel.is_some_and(|channel| channel.disabled.is_none()) && !routing.skips(id, case)
@@ -289,7 +293,7 @@ mod tests {
     }
 
     fn lacks_route(monitor: &TestMonitor, routing: &Routing) -> bool {
-        !unheard([monitor.watched()], routing).names.is_empty()
+        !unrouted([monitor.watched()], routing).names.is_empty()
     }
 
     fn of_team(mut route: Route, team: &str) -> Route {
@@ -324,7 +328,7 @@ mod tests {
         let first = routing.channels.get_mut(&channel_id(1)).unwrap();
         first.disabled = Some("410".to_owned());
         assert_eq!(
-            unheard([m.watched()], &routing).remedy,
+            unrouted([m.watched()], &routing).remedy,
             "assign an enabled channel with `vigilmon monitor edit m-1 --add-notify CHANNEL`"
         );
     }
@@ -384,7 +388,7 @@ mod tests {
     fn labels_are_normalized_in_the_cache_key() {
         let typed = [one(1, "Bu\u{308}ro"), one(2, "core")];
         let routing = routing(&[1], vec![of_team(route(1, &[1]), "B\u{fc}ro")]);
-        let found = unheard(typed.iter().map(TestMonitor::watched), &routing);
+        let found = unrouted(typed.iter().map(TestMonitor::watched), &routing);
         assert_eq!(names(&found), ["m-2"]);
     }
 
@@ -455,7 +459,7 @@ mod tests {
         for channel in routing.channels.values_mut() {
             channel.disabled = Some("410".to_owned());
         }
-        assert_eq!(unheard([m.watched()], &routing).remedy, ALL_DISABLED);
+        assert_eq!(unrouted([m.watched()], &routing).remedy, ALL_DISABLED);
     }
 
     #[test]

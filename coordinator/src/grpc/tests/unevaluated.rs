@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::session::assignment::{Reject, RejectWhy};
+use vigilmon_common::session::assignment::{MonitorRejectionReason, Reject};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
@@ -28,7 +28,7 @@ async fn add_monitor(fixture: &Fixture, name: &str, regions: &[&str]) {
 async fn report(fixture: &Fixture, agent: &FakeAgent, name: &str, outcome: Outcome) {
     let monitor = fixture.engine.monitor(name).unwrap();
     let now = fixture.engine.clock().now();
-    let result = agent.result(monitor.id, monitor.spec.meaning(), now, outcome);
+    let result = agent.result(monitor.id, monitor.spec.check_hash(), now, outcome);
     agent.report(vec![result]).await;
 }
 
@@ -92,12 +92,12 @@ async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
     report(&fixture, &agent, "api", Outcome::Inconclusive(overload)).await;
     let rejection = Reject {
         monitor: fixture.engine.monitor("cam").unwrap().id,
-        why: RejectWhy::AddressDenied,
+        reason: MonitorRejectionReason::AddressDenied,
         text: "10.0.0.7 is a private address".to_owned(),
     };
     fixture
         .engine
-        .agent_said(agent.id, None, Some(vec![rejection]));
+        .record_agent_status(agent.id, None, Some(vec![rejection]));
     assert_eq!(region_reason(&fixture, "api").await.code, "agent_overload");
     let reason = region_reason(&fixture, "cam").await;
     assert_eq!(reason.text, "10.0.0.7 is a private address");
@@ -126,7 +126,9 @@ async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
         (open.id, 1),
         "the update creates no notification"
     );
-    fixture.engine.agent_said(agent.id, None, Some(Vec::new()));
+    fixture
+        .engine
+        .record_agent_status(agent.id, None, Some(Vec::new()));
     report(&fixture, &agent, "cam", Outcome::Up).await;
     wait_for_system_incident(&fixture, &clock, code, |open| open.is_none()).await;
     fixture.stop().await;

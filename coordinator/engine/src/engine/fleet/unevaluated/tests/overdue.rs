@@ -1,6 +1,6 @@
 //! The `monitors_unjudged` incidents.
 
-use vigilmon_common::fleet::unjudged::groups;
+use vigilmon_common::fleet::unevaluated::groups;
 use vigilmon_common::incident::Subject;
 
 use super::*;
@@ -143,7 +143,7 @@ async fn a_lost_region_is_the_only_notification_also_while_its_agent_returns() {
     for _ in 0..60 {
         world.fixture.clock.advance(secs(5));
         engine.views(None).await.unwrap();
-        engine.review_unjudged().await;
+        engine.review_unevaluated().await;
     }
     let codes = engine.incidents(false).into_iter().map(|it| it.reason.code);
     assert_eq!(codes.collect::<Vec<_>>(), [ReasonCode::RegionLost]);

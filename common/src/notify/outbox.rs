@@ -8,7 +8,7 @@ use vigilmon_model::name::Region;
 use vigilmon_model::time::Time;
 
 use crate::notify::dependencies::HELD_BY;
-pub use vigilmon_model::identity::{Purpose, RowSubject};
+pub use vigilmon_model::identity::{OutboxEntrySubject, Purpose};
 
 /// The `seq` of a critical test. A test has no transitions, and its payload must not change.
 const CRITICAL_TEST_SEQ: u32 = 2;
@@ -20,7 +20,7 @@ pub struct OutboxEntry {
     pub id: u64,
     /// The idempotency key: unique to this entry, and the same in every attempt.
     pub key: String,
-    pub subject: RowSubject,
+    pub subject: OutboxEntrySubject,
     /// The transition's number within its subject.
     pub seq: u32,
     pub channel: ChannelId,
@@ -35,7 +35,7 @@ pub struct OutboxEntry {
     pub created_at: Time,
     pub attempts: u32,
     pub next_at: Time,
-    pub state: RowState,
+    pub state: OutboxEntryState,
     /// The channel that gets a copy if delivery fails. Also `None` if that channel has its own
     /// entry for the transition.
     pub fallback: Option<ChannelId>,
@@ -63,7 +63,7 @@ impl OutboxEntry {
     pub fn new(
         id: u64,
         key: String,
-        (subject, seq): (RowSubject, u32),
+        (subject, seq): (OutboxEntrySubject, u32),
         channel: ChannelId,
         now: Time,
     ) -> Self {
@@ -80,7 +80,7 @@ impl OutboxEntry {
             created_at: now,
             attempts: 0,
             next_at: now,
-            state: RowState::Pending,
+            state: OutboxEntryState::Pending,
             fallback: None,
             fell_back: false,
             first_failed_at: None,
@@ -110,7 +110,7 @@ impl OutboxEntry {
             Purpose::Step | Purpose::Reminder(_) => self.body.is_empty(),
             Purpose::Notice | Purpose::Fallback(_) => false,
         };
-        waits && self.state == RowState::Pending
+        waits && self.state == OutboxEntryState::Pending
     }
 
     /// Whether it waits because of a silence or a dependency.
@@ -134,7 +134,7 @@ impl OutboxEntry {
 
 /// The delivery state of an outbox entry. All states except `Pending` are final ("settled").
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum RowState {
+pub enum OutboxEntryState {
     Pending,
     /// Delivered at this time.
     Sent(Time),

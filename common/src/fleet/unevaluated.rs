@@ -14,9 +14,9 @@ use vigilmon_model::id::{MonitorId, ProjectId};
 use vigilmon_model::monitor::{CompactMonitor, CompactSpec};
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
-use vigilmon_model::plural::counted;
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::rdap;
-use vigilmon_model::session::assignment::{Reject, RejectWhy};
+use vigilmon_model::session::assignment::{MonitorRejectionReason, Reject};
 use vigilmon_model::text::{abbreviated_to, truncate_after};
 use vigilmon_model::time::Time;
 
@@ -30,7 +30,7 @@ pub mod hold;
 pub mod outages;
 
 /// How long a monitor may lack a verdict before it is reported.
-pub const TOLD_AFTER: Duration = Duration::from_secs(5 * 60);
+pub const REPORT_DELAY: Duration = Duration::from_secs(5 * 60);
 /// The same delay if the cause is a fault, which the retries have not overcome by then.
 const FAULT_REPORTED_AFTER: Duration = Duration::from_secs(60);
 /// The subject of the first incident.
@@ -63,24 +63,26 @@ pub fn is_blind_in(view: &View, region: &Region) -> bool {
 pub fn note_reject(view: &mut View, region: &Region, reject: &Reject) {
     let mut regions = view.regions.iter_mut();
     if let Some(region_view) = regions.find(|r| r.region == *region && !has_vote(r)) {
-        let code = match reject.why {
-            RejectWhy::AddressDenied => ReasonCode::AddressDenied,
-            RejectWhy::Limit => ReasonCode::AgentOverload,
-            RejectWhy::Unsupported | RejectWhy::Invalid => ReasonCode::AgentCapability,
+        let code = match reject.reason {
+            MonitorRejectionReason::AddressDenied => ReasonCode::AddressDenied,
+            MonitorRejectionReason::Limit => ReasonCode::AgentOverload,
+            MonitorRejectionReason::Unsupported | MonitorRejectionReason::Invalid => {
+                ReasonCode::AgentCapability
+            }
         };
         region_view.reason = Some(Reason::new(code, reject.text.as_str()));
-        region_view.because = refusal(reject);
+        region_view.no_vote_reason = rejection_text(reject);
     }
 }
 
 /// Describes an agent's rejection of a monitor.
 #[must_use]
-pub fn refusal(reject: &Reject) -> String {
+pub fn rejection_text(reject: &Reject) -> String {
     format!("its agent cannot run this check: {}", reject.text)
 }
 
 fn has_vote(region: &RegionView) -> bool {
-    matches!(region.standing, VoteState::Failing | VoteState::Passing)
+    matches!(region.vote_state, VoteState::Failing | VoteState::Passing)
 }
 
 /// The start of a monitor's last passed check, unless its region has failed since.
@@ -100,15 +102,15 @@ pub fn passed_at(monitor: &CompactMonitor, view: &View, now: Time) -> Time {
 
 /// A monitor that currently cannot be evaluated.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Unjudged {
+pub struct Unevaluated {
     pub name: String,
     /// Why a region with an agent has no vote.
     pub reason: String,
     /// The delay before the monitor is reported.
-    pub told_after: Duration,
+    pub report_delay: Duration,
 }
 
-impl Unjudged {
+impl Unevaluated {
     /// Classifies a monitor. Returns `None` if it has a verdict, or only lacks agents. The incident of
     /// a lost region may be weeks old, so it does not cover a fault in another region.
     #[must_use]
@@ -140,18 +142,18 @@ impl Unjudged {
                 Some(reason) => reason.to_string(),
                 None => without_vote
                     .first()
-                    .map(|r| r.because.clone())
+                    .map(|r| r.no_vote_reason.clone())
                     .unwrap_or_default(),
             },
             // Without a known reason, the next scheduled result may simply be outstanding.
-            told_after: match known {
+            report_delay: match known {
                 // The agent waits before it retries a failed lookup.
                 Some(reason) if reason.code == ReasonCode::DomainUnknown => {
-                    TOLD_AFTER + rdap::RETRY_AFTER + interval
+                    REPORT_DELAY + rdap::RETRY_AFTER + interval
                 }
                 Some(_) if fault.is_some() => FAULT_REPORTED_AFTER,
-                Some(_) => TOLD_AFTER,
-                None => TOLD_AFTER + interval * 2,
+                Some(_) => REPORT_DELAY,
+                None => REPORT_DELAY + interval * 2,
             },
         })
     }
@@ -164,20 +166,20 @@ impl Unjudged {
         has_agent: impl Fn(&Region) -> bool,
     ) -> Option<Self> {
         let mut found = Self::find(spec.name.as_str(), spec.interval, view, has_agent)?;
-        found.told_after += spec.down_after;
+        found.report_delay += spec.down_after;
         Some(found)
     }
 
     /// Whether [`Self::overdue`] has described the monitor.
     #[must_use]
     pub const fn is_overdue(&self) -> bool {
-        self.told_after.is_zero()
+        self.report_delay.is_zero()
     }
 
     /// Whether the monitor is about to be reported: a fault prevents its verdict, and it has no `down_after`.
     #[must_use]
     pub fn is_imminent(&self) -> bool {
-        self.told_after == FAULT_REPORTED_AFTER
+        self.report_delay == FAULT_REPORTED_AFTER
     }
 
     /// Describes an overdue monitor, which is reported without delay.
@@ -192,7 +194,7 @@ impl Unjudged {
                 || "no recent check has passed".to_owned(),
                 Reason::to_string,
             ),
-            told_after: Duration::ZERO,
+            report_delay: Duration::ZERO,
         }
     }
 }
@@ -314,7 +316,7 @@ impl Watch {
     }
 
     /// Records the complete set of monitors that lack a verdict, and returns those whose delay has elapsed.
-    pub fn due(&mut self, found: &BTreeMap<MonitorId, Unjudged>, now: Time) -> Vec<MonitorId> {
+    pub fn due(&mut self, found: &BTreeMap<MonitorId, Unevaluated>, now: Time) -> Vec<MonitorId> {
         self.lacking
             .retain(|monitor, _| found.contains_key(monitor));
         let mut due = Vec::new();
@@ -326,7 +328,7 @@ impl Watch {
                 recovery: hold::Hold::default(),
             };
             let lacking = self.lacking.entry(monitor).or_insert(fresh);
-            lacking.is_listed |= lacking.since + entry.told_after <= now;
+            lacking.is_listed |= lacking.since + entry.report_delay <= now;
             due.extend(lacking.is_listed.then_some(monitor));
         }
         due
@@ -362,7 +364,7 @@ impl Watch {
         let votes_up = || {
             view.regions
                 .iter()
-                .any(|it| it.standing == VoteState::Passing)
+                .any(|it| it.vote_state == VoteState::Passing)
         };
         match recent >= Some(self.lacking.get(&id)?.since) {
             true => Some(true),
@@ -375,7 +377,7 @@ impl Watch {
     pub fn cause(
         &self,
         monitors: &[MonitorId],
-        found: &BTreeMap<MonitorId, Unjudged>,
+        found: &BTreeMap<MonitorId, Unevaluated>,
         now: Time,
     ) -> Cause {
         let entries = monitors.iter().filter_map(|id| found.get(id));
@@ -387,7 +389,7 @@ impl Watch {
             .map(|it| it.since);
         Cause {
             code: ReasonCode::MonitorsUnjudged,
-            about: ABOUT.to_owned(),
+            resource: ABOUT.to_owned(),
             summary: summary(entries),
             affected,
             since: since.min().unwrap_or(now),
@@ -397,7 +399,7 @@ impl Watch {
 }
 
 /// `2 monitors cannot be evaluated although agents are connected: no answer from the resolver (api, web)`.
-fn summary<'a>(reportable: impl Iterator<Item = &'a Unjudged>) -> String {
+fn summary<'a>(reportable: impl Iterator<Item = &'a Unevaluated>) -> String {
     let mut reasons: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for entry in reportable {
         reasons.entry(&entry.reason).or_default().push(&entry.name);
@@ -412,7 +414,7 @@ fn summary<'a>(reportable: impl Iterator<Item = &'a Unjudged>) -> String {
     }
     format!(
         "{} cannot be evaluated although agents are connected: {}",
-        counted(count, "monitor"),
+        pluralize(count, "monitor"),
         parts.join("; ")
     )
 }

@@ -30,7 +30,7 @@ impl Mount {
     }
 }
 
-pub(super) struct Visit {
+pub(super) struct PageRequest {
     pub(super) public: Arc<PublicPage>,
     pub(super) mount: Mount,
     /// The requested path, relative to the page. Empty for the page itself.
@@ -45,7 +45,7 @@ pub(super) struct Visit {
     pub(super) kuma: Option<Endpoint>,
 }
 
-impl Visit {
+impl PageRequest {
     pub(super) fn new(public: Arc<PublicPage>, mount: Mount, path: &str, client: IpAddr) -> Self {
         Self {
             is_locked: public.page.password.is_some(),

@@ -1,12 +1,12 @@
 //! Opens, updates and resolves the system incidents for outages below the quorum. The rules are in
-//! [`vigilmon_common::fleet::unjudged::outages`].
+//! [`vigilmon_common::fleet::unevaluated::outages`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use vigilmon_common::decide::{Status, Unreported, View};
 use vigilmon_common::fleet::system::{self, Cause};
-use vigilmon_common::fleet::unjudged::outages::{self, Condition};
+use vigilmon_common::fleet::unevaluated::outages::{self, Condition};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::{AFFECTED_MAX, Author, Incident, Subject};
 use vigilmon_common::monitor::CompactMonitor;
@@ -52,14 +52,14 @@ impl Fleet {
 impl ProjectHealth {
     /// `None` if no review is due, or if there is nothing to review.
     fn begin_outage_review(&mut self, now: Time) -> Option<Review> {
-        if !self.unjudged.outages.begin_review(now) {
+        if !self.unevaluated.outages.begin_review(now) {
             return None;
         }
         let active = self.active_outages();
         let monitors = outage_candidates(&self.project, &reported_monitors(&active));
         if active.is_empty() && monitors.is_empty() {
             // Forgets the conditions that had not lasted long enough.
-            self.unjudged.outages.settle(BTreeMap::new(), now);
+            self.unevaluated.outages.settle(BTreeMap::new(), now);
             return None;
         }
         Some(Review {
@@ -71,12 +71,12 @@ impl ProjectHealth {
 
     pub(super) fn active_outages(&mut self) -> Vec<Arc<Incident>> {
         let shared = &self.project.incidents;
-        let mut active = match &self.unjudged.outages.incidents {
+        let mut active = match &self.unevaluated.outages.incidents {
             Some(ids) => ids.iter().filter_map(|id| shared.get(*id)).collect(),
             None => shared.all(),
         };
         active.retain(|incident| outages::is_active(incident));
-        self.unjudged.outages.incidents = Some(active.iter().map(|one| one.id).collect());
+        self.unevaluated.outages.incidents = Some(active.iter().map(|one| one.id).collect());
         active
     }
 }
@@ -103,7 +103,7 @@ impl ProjectFleet<'_> {
                 .get(&monitor.id)
                 .map_or(Condition::Undetermined, |view| {
                     let incident = view.incident.and_then(|id| self.project.incidents.get(id));
-                    let outages = &self.health().unjudged.outages;
+                    let outages = &self.health().unevaluated.outages;
                     outages.classify(
                         &monitor.spec,
                         view,
@@ -118,13 +118,13 @@ impl ProjectFleet<'_> {
             }
             current.insert(name.clone(), condition);
         }
-        let mut settled = self.health().unjudged.outages.settle(current, now);
+        let mut settled = self.health().unevaluated.outages.settle(current, now);
         // These have already lasted long enough.
         settled.extend(overdue);
         for incident in active {
             self.end_outages(incident, &settled, now).await?;
         }
-        if !self.health().unjudged.outages.is_group_due(now) {
+        if !self.health().unevaluated.outages.is_group_due(now) {
             return Ok(());
         }
         let new: Vec<_> = settled
@@ -189,7 +189,7 @@ impl ProjectFleet<'_> {
                 group.push((monitor.spec.name.as_str(), view));
             }
         }
-        if groups.is_empty() || !self.health().unjudged.outages.begin_group(now) {
+        if groups.is_empty() || !self.health().unevaluated.outages.begin_group(now) {
             return Ok(());
         }
         let mut batches = Vec::new();
@@ -197,7 +197,7 @@ impl ProjectFleet<'_> {
             batches.extend(group.chunks(AFFECTED_MAX).map(|batch| (audience, batch)));
         }
         for (audience, batch) in batches.into_iter().take(OPENED_MAX) {
-            let about = self.unused_subject(ReasonCode::RegionLost, outages::about);
+            let about = self.unused_subject(ReasonCode::RegionLost, outages::resource);
             let cause = Cause {
                 project: self.project.id,
                 ..outages::cause(about, batch, with_agents, now)
@@ -205,7 +205,7 @@ impl ProjectFleet<'_> {
             let (incident, first) = self.begin_system(cause, now, |it| audience.address(it));
             let active = self
                 .health()
-                .unjudged
+                .unevaluated
                 .outages
                 .incidents
                 .get_or_insert_default();

@@ -21,8 +21,9 @@ pub(super) fn received(world: &World, channel: &str) -> Vec<String> {
         .channel(channel)
         .unwrap()
         .id;
-    let mut entries = world.fixture.rows();
-    entries.retain(|it| it.channel == id && it.state == RowState::Pending && !it.is_waiting());
+    let mut entries = world.fixture.outbox();
+    entries
+        .retain(|it| it.channel == id && it.state == OutboxEntryState::Pending && !it.is_waiting());
     let bodies = entries.iter().map(|it| Body::from_json(&it.body).unwrap());
     let described = bodies.filter_map(|body| {
         let event = body.event.strip_prefix("system.")?;

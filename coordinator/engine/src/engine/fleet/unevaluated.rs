@@ -1,5 +1,5 @@
 //! Opens, updates and resolves the `monitors_unjudged` system incidents of each project. The rules
-//! are in [`vigilmon_common::fleet::unjudged`].
+//! are in [`vigilmon_common::fleet::unevaluated`].
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use vigilmon_common::decide::{Status, Unreported, View, detection_bound};
 use vigilmon_common::fleet::system::{Cause, project_key};
-use vigilmon_common::fleet::unjudged::hold::{Holder, Next};
-use vigilmon_common::fleet::unjudged::{Unjudged, groups, is_blind_in, is_covered, passed_at};
+use vigilmon_common::fleet::unevaluated::hold::{Holder, Next};
+use vigilmon_common::fleet::unevaluated::{
+    Unevaluated, groups, is_blind_in, is_covered, passed_at,
+};
 use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::incident::{AFFECTED_MAX, Incident, Subject};
 use vigilmon_common::name::Region;
@@ -32,7 +34,7 @@ const REVIEW_INTERVAL: Duration = Duration::from_secs(10);
 const RESOLUTION_NOTE: &str =
     "this does not mean that the targets are up; outages are notified separately";
 
-type Found = BTreeMap<MonitorId, Unjudged>;
+type Found = BTreeMap<MonitorId, Unevaluated>;
 type Views = HashMap<MonitorId, View>;
 
 /// The monitors that the next incident of an audience would report.
@@ -44,7 +46,7 @@ struct Group {
 }
 
 impl Fleet {
-    pub(in crate::engine) async fn review_all_unjudged(
+    pub(in crate::engine) async fn review_all_unevaluated(
         &mut self,
         now: Time,
     ) -> Result<(), Failure> {
@@ -64,7 +66,7 @@ impl Fleet {
         for (project, ids) in unknown {
             let views = take_views(&mut all, &project, ids);
             self.in_project(project)
-                .review_unjudged(&views, now)
+                .review_unevaluated(&views, now)
                 .await?;
         }
         Ok(())
@@ -82,12 +84,12 @@ impl Fleet {
 }
 
 impl ProjectFleet<'_> {
-    async fn review_unjudged(&mut self, views: &Views, now: Time) -> Result<(), Failure> {
-        let is_starting = self.health().unjudged.is_starting(now);
+    async fn review_unevaluated(&mut self, views: &Views, now: Time) -> Result<(), Failure> {
+        let is_starting = self.health().unevaluated.is_starting(now);
         if is_starting {
             self.restore_groups(views, now);
         }
-        let (found, lost) = self.find_unjudged(views, now);
+        let (found, lost) = self.find_unevaluated(views, now);
         let presence = &mut self.health().presence;
         let effects = lost
             .iter()
@@ -95,7 +97,7 @@ impl ProjectFleet<'_> {
             .collect();
         self.presence_effects(effects, now).await?;
 
-        let due = self.health().unjudged.due(&found, now);
+        let due = self.health().unevaluated.due(&found, now);
         if !is_starting {
             self.update_groups(&found, views, now).await?;
         }
@@ -123,7 +125,7 @@ impl ProjectFleet<'_> {
         let outages = outages::reported_monitors(&outages);
         let (routing, mut ancestors) = (self.project.routing(), Evaluation::default());
         let context = &self.fleet.context;
-        let watch = &mut self.fleet.health.of(&self.project).unjudged;
+        let watch = &mut self.fleet.health.of(&self.project).unevaluated;
         for (&id, entry) in found {
             let monitor = self.directory.read().monitor_by_id(id).cloned();
             let Some((monitor, view)) = monitor.zip(views.get(&id)) else {
@@ -190,7 +192,7 @@ impl ProjectFleet<'_> {
     ) -> Result<(), Failure> {
         let (project, spacing) = (
             Arc::clone(&self.project),
-            self.context.constants.unjudged_spacing,
+            self.context.constants.unevaluated_spacing,
         );
         let is_open = |id| project.incidents.get(id).is_some_and(|it| it.is_open());
         self.health().backoffs.expire(is_open, now);
@@ -206,9 +208,9 @@ impl ProjectFleet<'_> {
             opened += 1;
             due.extend(imminent);
             let cause = Cause {
-                about: self.unused_subject(ReasonCode::MonitorsUnjudged, groups::about),
+                resource: self.unused_subject(ReasonCode::MonitorsUnjudged, groups::resource),
                 project: project.id,
-                ..self.health().unjudged.cause(&due, found, now)
+                ..self.health().unevaluated.cause(&due, found, now)
             };
             let address = |it: &mut Incident| audience.into_iter().for_each(|to| to.address(it));
             let (incident, first) = self.begin_system(cause, now, address);
@@ -217,7 +219,7 @@ impl ProjectFleet<'_> {
                 .backoffs
                 .opened(audience, (incident.id, &due), spacing, now);
             due.into_iter()
-                .for_each(|id| health.unjudged.groups.add(&incident, id));
+                .for_each(|id| health.unevaluated.groups.add(&incident, id));
             self.system_changed(incident, first, now).await?;
         }
         Ok(())
@@ -225,7 +227,7 @@ impl ProjectFleet<'_> {
 
     /// Returns the monitors that cannot be evaluated, and the regions without agents that explain why
     /// other monitors are overdue.
-    fn find_unjudged(&self, views: &Views, now: Time) -> (Found, BTreeSet<Region>) {
+    fn find_unevaluated(&self, views: &Views, now: Time) -> (Found, BTreeSet<Region>) {
         let (mut found, mut lost) = (Found::new(), BTreeSet::new());
         let projects = &self.fleet.health.projects;
         let Some(health) = projects.get(&self.project.id).filter(|_| !views.is_empty()) else {
@@ -234,7 +236,7 @@ impl ProjectFleet<'_> {
         let is_reported = |region: &Region| {
             let owners = [self.project.id, ProjectId::DEFAULT].into_iter();
             let mut owners = owners.filter_map(|id| projects.get(&id));
-            owners.any(|owner| owner.quarantine.is_told(region))
+            owners.any(|owner| owner.quarantine.has_reported(region))
         };
         let directory = self.directory.read();
         let with_agents = directory.regions_with_agents(now);
@@ -248,7 +250,7 @@ impl ProjectFleet<'_> {
             if unreported.get(&id) == Some(&Unreported::Unevaluated) {
                 let is_absent = |region: &Region| health.presence.is_absent(region, now);
                 // The backstop's wait restarts when the incidents of its regions no longer cover it.
-                let is_waiting = health.unjudged.covered_until(view).is_some_and(|at| {
+                let is_waiting = health.unevaluated.covered_until(view).is_some_and(|at| {
                     now < at
                         + detection_bound(&spec.expand(), 1)
                         + self.context.constants.backstop_delay
@@ -256,16 +258,16 @@ impl ProjectFleet<'_> {
                 if is_covered(view, |it| is_absent(it) || is_blind(it)) {
                     lost.extend(spec.regions.iter().filter(|it| is_absent(it)).cloned());
                 } else if !is_waiting {
-                    found.insert(id, Unjudged::overdue(spec.name.as_str(), view));
+                    found.insert(id, Unevaluated::overdue(spec.name.as_str(), view));
                     continue;
                 }
             }
             let has_agent = |region: &Region| with_agents.contains(region) && !is_blind(region);
-            let entry = Unjudged::of(spec, view, has_agent);
+            let entry = Unevaluated::of(spec, view, has_agent);
             // Only a pass ends a report. The backstop's wait may just have restarted.
-            let is_reported = || health.unjudged.groups.is_current(id, view, now);
+            let is_reported = || health.unevaluated.groups.is_current(id, view, now);
             let entry = entry
-                .or_else(|| is_reported().then(|| Unjudged::overdue(spec.name.as_str(), view)));
+                .or_else(|| is_reported().then(|| Unevaluated::overdue(spec.name.as_str(), view)));
             found.extend(entry.map(|it| (id, it)));
         }
         (found, lost)
@@ -289,7 +291,7 @@ impl ProjectFleet<'_> {
             .map(|it| (required_audience(&it), it))
             .collect();
         let directory = self.directory.read();
-        let groups = &mut self.fleet.health.of(&self.project).unjudged.groups;
+        let groups = &mut self.fleet.health.of(&self.project).unevaluated.groups;
         for (&id, view) in views {
             let Some(monitor) = directory.monitor_by_id(id).filter(|_| !groups.contains(id)) else {
                 continue;
@@ -312,7 +314,7 @@ impl ProjectFleet<'_> {
         now: Time,
     ) -> Result<(), Failure> {
         let (routing, project) = (self.project.routing(), Arc::clone(&self.project));
-        let groups = &mut self.health().unjudged.groups;
+        let groups = &mut self.health().unevaluated.groups;
         // An edit can move a monitor to another audience, which gets its own incident.
         groups.remove_outdated(|id, incident, reported_at| {
             let directory = project.directory.read();
@@ -331,12 +333,16 @@ impl ProjectFleet<'_> {
             else {
                 continue;
             };
-            let key = project_key(self.project.id, incident.reason.code, &facts.about);
+            let key = project_key(self.project.id, incident.reason.code, &facts.resource);
             let Some(monitors) = remaining.get(&incident.id) else {
                 self.close_with_note(&key, RESOLUTION_NOTE, now).await?;
                 continue;
             };
-            let mut names = self.health().unjudged.cause(monitors, found, now).affected;
+            let mut names = self
+                .health()
+                .unevaluated
+                .cause(monitors, found, now)
+                .affected;
             names.truncate(AFFECTED_MAX);
             let open = self.system.get_mut(&key).and_then(|log| log.open.as_mut());
             if let Some(open) = open.filter(|_| names != facts.affected) {

@@ -1,4 +1,4 @@
-//! The `own_downtime` system incident of each project. It is open while it lists a heartbeat whose ping
+//! The `coordinator_downtime` system incident of each project. It is open while it lists a heartbeat whose ping
 //! may have been lost during a coordinator downtime. Further heartbeats are added without a notification.
 
 use vigilmon_common::duration;
@@ -9,14 +9,17 @@ use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
 use super::{Failure, Fleet};
-use crate::engine::heartbeats::{OwnDowntime, OwnDowntimes};
+use crate::engine::heartbeats::{CoordinatorDowntime, CoordinatorDowntimes};
 
 /// The incident's subject.
 const ABOUT: &str = "coordinator";
 
 impl Fleet {
     /// Applies a change of the listed heartbeats.
-    pub(super) async fn own_downtime(&mut self, all: OwnDowntimes) -> Result<(), Failure> {
+    pub(super) async fn coordinator_downtime(
+        &mut self,
+        all: CoordinatorDowntimes,
+    ) -> Result<(), Failure> {
         let now = self.context.clock.now();
         for project in self.context.projects.all() {
             let known = all.get(&project.id);
@@ -29,7 +32,7 @@ impl Fleet {
                 }
                 None => {
                     fleet
-                        .resolve_cause(ReasonCode::OwnDowntime, ABOUT, now)
+                        .resolve_cause(ReasonCode::CoordinatorDowntime, ABOUT, now)
                         .await?
                 }
             }
@@ -38,7 +41,7 @@ impl Fleet {
     }
 }
 
-fn cause(project: ProjectId, known: &OwnDowntime) -> Option<Cause> {
+fn cause(project: ProjectId, known: &CoordinatorDowntime) -> Option<Cause> {
     let downtime = known.downtime?;
     let (from, to) = (downtime.from, downtime.to);
     // The summary has no count, because the list omits the heartbeats that have pinged again.
@@ -60,8 +63,8 @@ fn cause(project: ProjectId, known: &OwnDowntime) -> Option<Cause> {
         summary += &format!("; only {AFFECTED_MAX} are listed");
     }
     Some(Cause {
-        code: ReasonCode::OwnDowntime,
-        about: ABOUT.to_owned(),
+        code: ReasonCode::CoordinatorDowntime,
+        resource: ABOUT.to_owned(),
         summary,
         affected: known.names.clone(),
         since: from,

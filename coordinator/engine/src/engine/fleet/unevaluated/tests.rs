@@ -3,20 +3,20 @@
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
-use vigilmon_common::fleet::unjudged::outages;
+use vigilmon_common::fleet::unevaluated::outages;
 use vigilmon_common::id::{AgentId, BootId, MonitorId, SessionId, TokenId};
 use vigilmon_common::incident::{Incident, Resolution};
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
 use vigilmon_common::name::{Name, Region};
+use vigilmon_common::notify::outbox::{OutboxEntryState, OutboxEntrySubject};
 use vigilmon_common::notify::route::RouteDraft;
-use vigilmon_common::notify::row::{RowState, RowSubject};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Phases, Run};
 use vigilmon_common::session::messages::{CheckNow, Target};
 use vigilmon_common::silence::SilenceDraft;
 
 use crate::engine::testkit::{Fixture, by, secs};
-use crate::engine::{Arrival, SESSION_QUEUE, ToAgent};
+use crate::engine::{ConnectingAgent, SESSION_QUEUE, ToAgent};
 
 mod audiences;
 mod holds;
@@ -47,8 +47,8 @@ fn draft(name: &str) -> MonitorDraft {
     }
 }
 
-fn arrival(token: TokenId) -> Arrival {
-    Arrival {
+fn arrival(token: TokenId) -> ConnectingAgent {
+    ConnectingAgent {
         token,
         name: Name::parse("a-1").unwrap(),
         region: region("a"),
@@ -130,9 +130,9 @@ impl World {
                 monitor: monitor.id,
                 agent,
                 run: Run::Slot(started),
-                meaning: monitor.spec.meaning(),
+                check_hash: monitor.spec.check_hash(),
                 started,
-                took: secs(0),
+                duration: secs(0),
                 lateness: secs(0),
                 outcome,
                 phases: Phases::default(),
@@ -152,11 +152,11 @@ impl World {
         let mut requested = Vec::new();
         for _ in 0..seconds / 5 {
             self.fixture.clock.advance(secs(5));
-            self.fixture.engine.review_unjudged().await;
+            self.fixture.engine.review_unevaluated().await;
             self.fixture.engine.views(None).await.unwrap();
             while let Ok(message) = self.inbox.try_recv() {
                 if let ToAgent::CheckNow(CheckNow {
-                    what: Target::Monitor { monitor, .. },
+                    target: Target::Monitor { monitor, .. },
                     ..
                 }) = message
                 {
@@ -171,7 +171,7 @@ impl World {
     async fn add_agent(&self, name: &str) -> (AgentId, mpsc::Receiver<ToAgent>) {
         let engine = &self.fixture.engine;
         let token = engine.create_agent_token(by(), region(name), String::new(), None);
-        let arrival = Arrival {
+        let arrival = ConnectingAgent {
             name: Name::parse(&format!("{name}-1")).unwrap(),
             region: region(name),
             ..arrival(token.await.unwrap().0.id)
@@ -218,12 +218,12 @@ impl World {
     /// The notifications of outage incidents, each as the event and the monitors in its title.
     fn notifications(&self) -> Vec<String> {
         let incidents = self.incidents();
-        let entries = self.fixture.rows().into_iter();
+        let entries = self.fixture.outbox().into_iter();
         entries
             .filter_map(|entry| {
                 let mut incidents = incidents.iter();
                 let incident =
-                    incidents.find(|one| entry.subject == RowSubject::Incident(one.id))?;
+                    incidents.find(|one| entry.subject == OutboxEntrySubject::Incident(one.id))?;
                 let (monitors, _) = incident.reason.text.split_once(" down")?;
                 Some(format!("{}: {monitors}", entry.event))
             })
@@ -280,7 +280,7 @@ async fn missing_results_do_not_resolve_an_outage_but_pausing_closes_it() {
     for _ in 0..3 {
         world.fixture.clock.advance(secs(600));
         engine.views(None).await.unwrap();
-        engine.review_unjudged().await;
+        engine.review_unevaluated().await;
     }
     assert!(world.incidents()[0].is_open());
     engine.pause_monitor(by(), "api", true).await.unwrap();
@@ -312,7 +312,7 @@ async fn the_routes_and_silences_of_the_monitor_apply() {
     assert!(world.notifications().is_empty());
     world.run(&["api"]).await;
     assert_eq!(world.notifications(), ["system.opened: api is"]);
-    assert_eq!(world.incidents()[0].told[0].channel, team.id);
+    assert_eq!(world.incidents()[0].notified[0].channel, team.id);
     world.fixture.stop().await;
 }
 
@@ -330,10 +330,10 @@ async fn a_silenced_channel_is_notified_of_an_outage_when_its_silence_ends() {
         let engine = &world.fixture.engine;
         engine.create_silence(by(), silence).await.unwrap();
         let outage = |world: &World| {
-            let subject = RowSubject::Incident(world.incidents()[0].id);
-            let mut entries = world.fixture.rows();
+            let subject = OutboxEntrySubject::Incident(world.incidents()[0].id);
+            let mut entries = world.fixture.outbox();
             entries.retain(|entry| entry.subject == subject && entry.channel == quiet.id);
-            entries.retain(|entry| entry.state == RowState::Pending && !entry.is_waiting());
+            entries.retain(|entry| entry.state == OutboxEntryState::Pending && !entry.is_waiting());
             entries
                 .into_iter()
                 .map(|entry| entry.event)
