@@ -8,7 +8,7 @@
 //! downtime, which postpones deadlines or excuses a missed ping.
 //!
 //! As a result, alerts are one second later, and a permanently full server raises none. The
-//! `coordinator_downtime` incident reports that after 30 seconds.
+//! `own_downtime` incident reports that after 30 seconds.
 //!
 //! [`Availability`]: super::Availability
 

@@ -63,7 +63,7 @@ pub enum Effect {
         to: HeartbeatStatus,
     },
     /// [`super::HeartbeatState::unobserved`] was set or cleared, which may affect the
-    /// `coordinator_downtime` system incident.
+    /// `own_downtime` system incident.
     Unobserved,
     /// Commit [`super::HeartbeatState::durable`], which has a change that replaying pings would not
     /// restore.

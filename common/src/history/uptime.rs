@@ -89,7 +89,7 @@ impl UptimeMark {
     }
 }
 
-/// The state that a [`UptimeMark`] records.
+/// The state that an [`UptimeMark`] records.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum MarkState {
     /// The engine was running. Only a mark with an end counts, because a crash would leave it open.

@@ -1,5 +1,5 @@
 //! Routes the system incidents that stand in for the incidents of monitors: [outages without a quorum](outages), and
-//! [monitors that no agent passes](crate::fleet::unjudged::groups).
+//! [monitors that no agent passes](crate::fleet::unevaluated::groups).
 //!
 //! Such an incident has the severity of its monitors, and follows their routes, escalation and silences. It also
 //! reaches the routes for `system`. Its monitors must therefore have the same [`Audience`].

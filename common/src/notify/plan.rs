@@ -52,7 +52,7 @@ pub use outage::outage_channels;
 /// the outbox does not copy it.
 pub(super) const SYSTEM_UPDATED: &str = "system.updated";
 
-/// Creates the outbox entries for an incident's last transition, and updates `incident.told`.
+/// Creates the outbox entries for an incident's last transition, and updates `incident.notified`.
 /// `notify` is the monitor's own list, and `ids` allocates increasing entry IDs.
 ///
 /// Commit the entries together with the incident, so that a crash cannot lose a notification.
@@ -310,7 +310,7 @@ fn new_entry(
     }
 }
 
-/// Adds the currently selected channels to `incident.told`, if this transition can add any.
+/// Adds the currently selected channels to `incident.notified`, if this transition can add any.
 fn add_selected_channels(
     incident: &mut Incident,
     is_alert: bool,

@@ -176,7 +176,7 @@ pub(super) fn begin(
 }
 
 /// Evaluates a due step and returns the entry to store: released with a body, suppressed with a
-/// reason, or postponed. Releasing it also updates `incident.told`.
+/// reason, or postponed. Releasing it also updates `incident.notified`.
 #[must_use]
 pub fn fire(
     mut entry: OutboxEntry,

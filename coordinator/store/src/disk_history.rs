@@ -3,7 +3,7 @@
 //! # Results
 //!
 //! An append writes a group of results to the log as one value, keyed by sequence number. Later,
-//! [`seal`] compacts the log into small [`blocks`] by monitor and hour. When an hour is over,
+//! [`compaction`] turns the log into small [`blocks`] by monitor and hour. When an hour is over,
 //! [`merge`] combines them into one block per monitor. A read scans the groups that the
 //! [`log_index`] selects, then the monitor's blocks, and deduplicates results that were resent or
 //! moved concurrently. Late results form an additional block in their hour. Hourly [`summaries`]
@@ -16,7 +16,7 @@
 //!
 //! # Concurrency
 //!
-//! One owner thread appends results and pings, with one `fsync` per group commit. Sealing and reads
+//! One owner thread appends results and pings, with one `fsync` per group commit. Compaction and reads
 //! run concurrently with it. This is safe because batches are atomic and delete only data that is
 //! also stored elsewhere.
 
@@ -65,7 +65,7 @@ use super::{
     StoreError, StoredPing,
 };
 
-/// The metadata key for the number of the last sealed group.
+/// The metadata key for the number of the last compacted group.
 const LAST_COMPACTED: &[u8] = b"sealed";
 /// The metadata key for the state store's newest commit at the time of the last append.
 const WITNESS: &[u8] = b"witness";
@@ -77,7 +77,7 @@ pub struct HistoryStore {
     owner: Owner<Writer>,
     /// Taken when the store is closed.
     tables: Mutex<Option<Arc<dyn Tables>>>,
-    /// Serializes sealing, summarizing and the deletion of results.
+    /// Serializes compaction, summarizing and the deletion of results.
     compacting: Arc<Mutex<()>>,
     index: LogIndex,
     last: Arc<AtomicU64>,
@@ -304,7 +304,7 @@ impl HistoryStore {
     }
 
     /// Up to `limit` result groups numbered above `after`, in order, for replay at startup.
-    /// Excludes the groups that [`Self::seal`] has compacted.
+    /// Excludes the groups that [`Self::compact_results`] has compacted.
     pub async fn replay(&self, after: HistoryNo, limit: usize) -> Result<Vec<Chunk>, StoreError> {
         self.run(move |tables| read::replay(tables, after, limit))
             .await
@@ -565,7 +565,7 @@ impl HistoryStore {
     }
 }
 
-/// The number of the newest group, in the log or sealed.
+/// The number of the newest group, in the log or compacted.
 fn newest(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
     let logged = tables.last_key(Table::Log)?;
     let logged = logged

@@ -26,7 +26,7 @@ pub const COMPACTION_AGE: Duration = Duration::from_mins(6);
 /// How long raw results and events are kept.
 pub const RAW_RETENTION: Duration = Duration::from_hours(7 * 24);
 
-/// Whether sealing waits for a group whose newest result started at `latest`. It does not wait for a
+/// Whether compaction waits for a group whose newest result started at `latest`. It does not wait for a
 /// group from a clock that was ahead, which would block all later groups until that date.
 pub(super) fn is_too_recent(latest: Time, now: Time) -> bool {
     now < latest + COMPACTION_AGE && latest < now + COMPACTION_AGE

@@ -30,14 +30,14 @@ struct Tables {
 impl Tables {
     fn remove(&mut self, id: IncidentId) {
         if let Some(former) = self.by_id.remove(&id) {
-            let place = IncidentCursor::of(&former);
-            self.all.remove(&place);
-            self.open.remove(&place);
+            let cursor = IncidentCursor::of(&former);
+            self.all.remove(&cursor);
+            self.open.remove(&cursor);
             self.by_start.remove(&(former.started_at, id));
             if let Some(monitor) = monitor_of(&former)
                 && let Some(own) = self.by_monitor.get_mut(&monitor)
             {
-                own.remove(&place);
+                own.remove(&cursor);
                 if own.is_empty() {
                     self.by_monitor.remove(&monitor);
                 }
@@ -94,11 +94,11 @@ impl SharedIncidents {
         all.filter(|it| it.resolved_at.is_some()).cloned().collect()
     }
 
-    /// Up to `limit` matching incidents that are older than `place`, newest first.
+    /// Up to `limit` matching incidents that are older than `cursor`, newest first.
     pub(crate) fn find(
         &self,
         monitor: Option<MonitorId>,
-        place: Option<IncidentCursor>,
+        cursor: Option<IncidentCursor>,
         only_open: bool,
         matches: impl Fn(&Incident) -> bool,
         limit: usize,
@@ -112,7 +112,7 @@ impl SharedIncidents {
         let Some(table) = table else {
             return Vec::new();
         };
-        let end = place.map_or(Bound::Unbounded, Bound::Excluded);
+        let end = cursor.map_or(Bound::Unbounded, Bound::Excluded);
         let older = table.range((Bound::Unbounded, end)).rev().map(|(_, it)| it);
         older
             .filter(|it| (!only_open || it.is_open()) && matches(it))
@@ -122,22 +122,22 @@ impl SharedIncidents {
     }
 
     pub fn put(&self, incident: Incident) {
-        let (place, incident) = (IncidentCursor::of(&incident), Arc::new(incident));
+        let (cursor, incident) = (IncidentCursor::of(&incident), Arc::new(incident));
         let mut tables = self.write();
         tables.remove(incident.id);
         if incident.is_open() {
-            tables.open.insert(place, Arc::clone(&incident));
+            tables.open.insert(cursor, Arc::clone(&incident));
         } else {
             tables.newly_resolved += 1;
         }
         if let Some((monitor, onset)) = monitor_of(&incident).zip(Onset::of(&incident)) {
             let own = tables.by_monitor.entry(monitor).or_default();
-            own.insert(place, Arc::clone(&incident));
+            own.insert(cursor, Arc::clone(&incident));
             tables
                 .by_start
                 .insert((incident.started_at, incident.id), onset);
         }
-        tables.all.insert(place, Arc::clone(&incident));
+        tables.all.insert(cursor, Arc::clone(&incident));
         tables.by_id.insert(incident.id, incident);
     }
 

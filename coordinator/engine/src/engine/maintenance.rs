@@ -141,7 +141,7 @@ impl ProjectState {
         })
     }
 
-    /// The statuses that pages show. Unlike in [`Self::standing`], a flapping monitor is degraded while
+    /// The statuses that pages show. Unlike in [`Self::public_statuses`], a flapping monitor is degraded while
     /// it is up, and inactive entries differ from unknown ones.
     pub(crate) fn entry_statuses(&self, ids: &[MonitorId], now: Time) -> Vec<Option<EntryStatus>> {
         let measured = ids.iter().zip(self.measured_statuses(ids));

@@ -110,20 +110,20 @@ impl NotificationClient {
         outgoing: &Outgoing,
         now: Time,
     ) -> Attempted {
-        let (mut outcome, moved) = self.send_once(service, settings, outgoing, now).await;
+        let (mut attempted, moved) = self.send_once(service, settings, outgoing, now).await;
         if let Some((name, value)) = moved {
             let mut settings = settings.clone();
             settings.set(name, &value);
-            (outcome, _) = self.send_once(service, &settings, outgoing, now).await;
-            outcome.detail = format!(
+            (attempted, _) = self.send_once(service, &settings, outgoing, now).await;
+            attempted.detail = format!(
                 "{}; the {name} has moved: set `{name}` to {value}",
-                outcome.detail
+                attempted.detail
             );
         }
-        if let (DeliveryOutcome::Delivered, Some(caveat)) = (&outcome.outcome, service.caveat) {
-            outcome.detail = format!("{}; {caveat}", outcome.detail);
+        if let (DeliveryOutcome::Delivered, Some(caveat)) = (&attempted.outcome, service.caveat) {
+            attempted.detail = format!("{}; {caveat}", attempted.detail);
         }
-        outcome
+        attempted
     }
 
     async fn send_once(
@@ -133,7 +133,7 @@ impl NotificationClient {
         outgoing: &Outgoing,
         now: Time,
     ) -> (Attempted, Option<(&'static str, String)>) {
-        let mut outcome =
+        let mut attempted =
             Attempted::skipped(format!("this event type is not sent to {}", service.title));
         let mut moved = None;
         let requests = (service.requests)(settings, outgoing);
@@ -153,20 +153,20 @@ impl NotificationClient {
                 (service.classify_response)(settings, &reply.without_credentials(&credentials))
             };
             let request = self.request(method.clone(), &request.url, headers.clone(), request.body);
-            outcome = self.attempt(request, now, classify).await;
+            attempted = self.attempt(request, now, classify).await;
             if index > 0
                 && service.opens_alert.is_some()
-                && let DeliveryOutcome::Failed(failure) = &mut outcome.outcome
+                && let DeliveryOutcome::Failed(failure) = &mut attempted.outcome
                 && let Some(state) = (outgoing.body.as_ref()).and_then(service::partial_alert_state)
             {
                 failure.text = format!("{}; {state}", failure.text);
-                outcome.detail.clone_from(&failure.text);
+                attempted.detail.clone_from(&failure.text);
             }
-            if outcome.outcome != DeliveryOutcome::Delivered {
-                return (outcome, moved);
+            if attempted.outcome != DeliveryOutcome::Delivered {
+                return (attempted, moved);
             }
         }
-        (outcome, None)
+        (attempted, None)
     }
 
     /// Posts `body` unchanged. `classify` interprets the response. Errors omit the URL, which may be

@@ -34,8 +34,8 @@ pub(super) fn records(
         };
         let tried = finished.filter(|f| f.entries.contains(&entry.id));
         let (result, detail) = match &entry.state {
-            OutboxEntryState::Pending => (DeliveryResult::Failed, tried?.outcome.detail.clone()),
-            OutboxEntryState::Sent(_) => (DeliveryResult::Sent, tried?.outcome.detail.clone()),
+            OutboxEntryState::Pending => (DeliveryResult::Failed, tried?.attempted.detail.clone()),
+            OutboxEntryState::Sent(_) => (DeliveryResult::Sent, tried?.attempted.detail.clone()),
             OutboxEntryState::Dead(why) => (DeliveryResult::Dead, why.clone()),
             OutboxEntryState::Suppressed(why) => (DeliveryResult::Suppressed, why.clone()),
             OutboxEntryState::Superseded(by) => {
@@ -44,7 +44,7 @@ pub(super) fn records(
         };
         let was_tried = tried.is_some_and(|f| {
             !matches!(
-                f.outcome.outcome,
+                f.attempted.outcome,
                 DeliveryOutcome::Withheld(_) | DeliveryOutcome::Skipped(_)
             )
         });
@@ -69,7 +69,7 @@ pub(super) fn records(
             message: message_for_resend(entry),
             receiver: entry.recipients.only.clone(),
             rejected_recipients: tried
-                .map_or_else(Vec::new, |f| rejected_recipients(&f.outcome.outcome)),
+                .map_or_else(Vec::new, |f| rejected_recipients(&f.attempted.outcome)),
         })
     };
     changes.iter().filter_map(of_change).collect()

@@ -171,7 +171,7 @@ pub(super) struct Finished {
     pub(super) entries: BTreeSet<u64>,
     pub(super) at: Time,
     pub(super) duration: Duration,
-    pub(super) outcome: Attempted,
+    pub(super) attempted: Attempted,
 }
 
 impl Worker {
@@ -333,12 +333,12 @@ impl Worker {
                     entries: ids.into_iter().collect(),
                     at: self.shared.clock.now(),
                     duration: Duration::ZERO,
-                    outcome: Attempted::failed(Failure::transient(
+                    attempted: Attempted::failed(Failure::transient(
                         "internal error during the delivery attempt",
                     )),
                 }
             });
-            let (outcome, random) = (finished.outcome.outcome.clone(), random::number());
+            let (outcome, random) = (finished.attempted.outcome.clone(), random::number());
             Some((
                 Input::Finished {
                     entry_id: first_id,
@@ -529,7 +529,7 @@ async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
     let entry = &entries[0];
     let (at, started) = (shared.clock.now(), shared.clock.monotonic());
     let watch = Stopwatch::start();
-    let outcome = match shared.channels.channel(entry.channel) {
+    let attempted = match shared.channels.channel(entry.channel) {
         None => Attempted::withheld("the channel was removed".to_owned()),
         Some(Channel {
             disabled: Some(why),
@@ -547,31 +547,32 @@ async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
                     .flatten(),
             };
             let (channels, senders) = (&*shared.channels, shared.senders.load_full());
-            let mut outcome = within_email_limit(channels, &senders, &channel, &attempt, at).await;
+            let mut attempted =
+                within_email_limit(channels, &senders, &channel, &attempt, at).await;
             if is_digest {
-                outcome.detail = format!(
+                attempted.detail = format!(
                     "{} (in a digest of {} notifications)",
-                    outcome.detail,
+                    attempted.detail,
                     entries.len()
                 );
             }
             if channel.project.is_default()
-                && !matches!(outcome.outcome, DeliveryOutcome::Skipped(_))
+                && !matches!(attempted.outcome, DeliveryOutcome::Skipped(_))
             {
-                let is_unreachable = matches!(&outcome.outcome, DeliveryOutcome::Failed(it) if it.kind == FailureKind::Unreachable);
+                let is_unreachable = matches!(&attempted.outcome, DeliveryOutcome::Failed(it) if it.kind == FailureKind::Unreachable);
                 shared
                     .unreachable()
                     .record(channel.id, is_unreachable, started);
             }
-            log(&channel, entry, &outcome, watch.elapsed());
-            outcome
+            log(&channel, entry, &attempted, watch.elapsed());
+            attempted
         }
     };
     Finished {
         entries: entries.iter().map(|entry| entry.id).collect(),
         at,
         duration: watch.elapsed(),
-        outcome,
+        attempted,
     }
 }
 
@@ -587,20 +588,20 @@ fn fallback_origins(channels: &dyn Channels, entries: &[OutboxEntry]) -> Option<
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-fn log(channel: &Channel, entry: &OutboxEntry, outcome: &Attempted, duration: Duration) {
+fn log(channel: &Channel, entry: &OutboxEntry, attempted: &Attempted, duration: Duration) {
     let elapsed_ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let attempt = entry.attempts + 1;
     let (channel, key, event) = (&channel.name, &entry.key, &entry.event);
-    match &outcome.outcome {
+    match &attempted.outcome {
         DeliveryOutcome::Delivered => {
             tracing::info!(%channel, key, event, attempt, elapsed_ms, "notification sent");
         }
         DeliveryOutcome::ByReceiver { reached: true, .. } => {
-            let refused = &outcome.detail;
+            let refused = &attempted.detail;
             tracing::warn!(%channel, key, event, attempt, elapsed_ms, refused, "notification partially sent");
         }
         DeliveryOutcome::Failed(_) | DeliveryOutcome::ByReceiver { .. } => {
-            let error = &outcome.detail;
+            let error = &attempted.detail;
             tracing::warn!(%channel, key, event, attempt, elapsed_ms, error, "notification not sent");
         }
         DeliveryOutcome::Withheld(why) | DeliveryOutcome::Skipped(why) => {

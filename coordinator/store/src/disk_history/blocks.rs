@@ -1,4 +1,4 @@
-//! Finds the blocks of sealed results, which are in three kinds of tables:
+//! Finds the blocks of compacted results, which are in three kinds of tables:
 //!
 //! | Table | Key | Block |
 //! |---|---|---|
@@ -43,7 +43,7 @@ fn overlap(table: Table, period: Span) -> Option<Span> {
 /// Visits the blocks that can have results of a monitor in a period, roughly newest first. The
 /// visitor can skip older hours by advancing the start of the period, which is its second argument.
 ///
-/// Read the log before this, so that concurrent sealing causes a duplicate, not a gap. For the same
+/// Read the log before this, so that concurrent compaction causes a duplicate, not a gap. For the same
 /// reason, the tables of days are listed after those of hours have been read.
 pub(super) fn scan(
     tables: &dyn Tables,

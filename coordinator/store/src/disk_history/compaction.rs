@@ -1,4 +1,4 @@
-//! Compaction ("sealing"): groups of results become blocks of one monitor and hour.
+//! Compaction: groups of results become blocks of one monitor and hour.
 //!
 //! A pass partitions the results of the oldest groups by monitor, writes their blocks, and finally
 //! trims the log. After an interruption, the next pass starts with the same group and overwrites the
@@ -27,13 +27,13 @@ const PASS_BYTES: usize = 48 * 1024 * 1024;
 /// The number of results that a partition encodes together.
 const CHUNK_RESULTS: usize = 64;
 
-/// The number of the last sealed group. Readers must skip the log up to it.
+/// The number of the last compacted group. Readers must skip the log up to it.
 pub(super) fn last_compacted(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
     let value = tables.get(Table::Meta, LAST_COMPACTED)?;
     Ok(value.and_then(|no| key::chunk_no(&no)).unwrap_or_default())
 }
 
-/// Seals the groups up to `applied` whose results are old enough. Returns the number of results.
+/// Compacts the groups up to `applied` whose results are old enough. Returns the number of results.
 pub(super) fn compact(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result<usize, Cause> {
     let mut total = 0;
     loop {

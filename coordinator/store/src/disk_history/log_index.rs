@@ -25,7 +25,7 @@ const OFFSET_MASK: u32 = (1 << OFFSET_BITS) - 1;
 /// A full segment is sorted, which takes less than a millisecond. It then has a false match for one
 /// monitor in 32.
 const SEGMENT_ENTRIES: usize = 32_768;
-/// Limits the index to about 32 MB if sealing falls behind.
+/// Limits the index to about 32 MB if compaction falls behind.
 const SEGMENTS_MAX: usize = 256;
 /// Reading this many unrelated groups costs about as much as starting another scan.
 const GAP_MAX: u64 = 4;
@@ -50,7 +50,7 @@ pub(super) struct LogIndex(Arc<Mutex<Segments>>);
 struct Segments {
     /// Oldest first. The entries of all but the last one are sorted.
     all: VecDeque<Segment>,
-    /// The groups before this one are sealed.
+    /// The groups before this one are compacted.
     start: u64,
 }
 
@@ -84,11 +84,11 @@ impl LogIndex {
         }
     }
 
-    /// Removes the groups up to `sealed`.
-    pub(super) fn remove_through(&self, HistoryNo(sealed): HistoryNo) {
+    /// Removes the groups up to `compacted`.
+    pub(super) fn remove_through(&self, HistoryNo(compacted): HistoryNo) {
         let mut segments = self.lock();
-        segments.start = sealed + 1;
-        segments.all.retain(|it| it.groups.end > sealed + 1);
+        segments.start = compacted + 1;
+        segments.all.retain(|it| it.groups.end > compacted + 1);
     }
 
     /// Visits the groups that contain a monitor, oldest first, without the results of other monitors.

@@ -20,7 +20,7 @@ use crate::history::day_of;
 use crate::record::results;
 use crate::tables::{Table, Tables};
 
-/// The time after the end of an hour by which its results are normally sealed: `COMPACTION_AGE`, the
+/// The time after the end of an hour by which its results are normally compacted: `COMPACTION_AGE`, the
 /// interval between two compactions, and a margin.
 const MERGE_AGE: Duration = Duration::from_mins(14);
 /// The size limit for the input of one merged block. Only very short intervals and long outages reach it.

@@ -1,4 +1,4 @@
-//! History queries. Result queries read the log first, then the sealed blocks.
+//! History queries. Result queries read the log first, then the compacted blocks.
 
 use std::ops::ControlFlow::{Break, Continue};
 

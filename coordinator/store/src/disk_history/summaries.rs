@@ -1,6 +1,6 @@
 //! Hourly response time summaries, which outlive the raw results.
 //!
-//! Sealing writes a marker for each hour that gets new blocks. Until the hour is due, one marker
+//! Compaction writes a marker for each hour that gets new blocks. Until the hour is due, one marker
 //! covers all monitors. After that, markers are per monitor, so that a late result recomputes only
 //! one summary. Marked hours are summarized in small steps from all their blocks, replacing any
 //! previous summary. A summary is written in the same batch that deletes its marker, so a crash
@@ -179,7 +179,7 @@ fn parse_marker(marker: &[u8]) -> Result<(Time, Option<MonitorId>), Cause> {
         .ok_or_else(|| Cause::new("a pending summary marker has no timestamp"))
 }
 
-/// Adds a monitor's sealed results of an hour.
+/// Adds a monitor's compacted results of an hour.
 fn compacted(
     tables: &dyn Tables,
     monitor: MonitorId,
@@ -206,7 +206,7 @@ pub(super) fn response_times(
 ) -> Result<Points, Cause> {
     let mut points = Points::new();
     summarized(tables, monitor, span, &mut points)?;
-    // Read the log first, so that concurrent sealing causes a duplicate, not a gap.
+    // Read the log first, so that concurrent compaction causes a duplicate, not a gap.
     let mut logged = logged(tables, index, monitor, span)?;
     let mut hour = span.results_from.floor(HOUR);
     while hour < span.to {
@@ -289,7 +289,7 @@ pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause>
         kept = kept.min(day_of(parse_marker(key)?.0));
         Ok(Break(()))
     })?;
-    // Results in the log get their markers only when they are sealed.
+    // Results in the log get their markers only when they are compacted.
     let uncompacted = key::chunk_after(compaction::last_compacted(tables)?);
     tables.scan(Table::Log, (&uncompacted, key::END), false, |_, value| {
         let head = results::Header::read(value).map_err(unreadable("result group"))?;

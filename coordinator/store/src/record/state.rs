@@ -541,7 +541,7 @@ pub(crate) fn rejoined(
     entries
 }
 
-/// By heartbeat ID, when the last `coordinator_downtime` incident of the heartbeat's project recovered.
+/// By heartbeat ID, when the last `own_downtime` incident of the heartbeat's project recovered.
 fn downtime_recoveries(state: &State) -> BTreeMap<&[u8], Time> {
     let code = ReasonCode::CoordinatorDowntime;
     let mut by_project: BTreeMap<ProjectId, Vec<_>> = BTreeMap::new();

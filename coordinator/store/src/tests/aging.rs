@@ -205,7 +205,7 @@ async fn the_second_year_needs_no_more_resources_than_the_first() {
     let log = stores.history.replay(HistoryNo(0), 1).await.unwrap();
     assert!(log.is_empty());
 
-    // This hour is sealed, but not merged.
+    // This hour is compacted, but not merged.
     write_half_hour(&stores, hour + DAY).await;
     sweep(&stores, hour + DAY + MINUTE * 40).await;
     let before = results(&stores, ALWAYS).await;

@@ -2,7 +2,7 @@
 //!
 //! Only the relevant PEM sections are stored, so a key in the same file as its certificate is never
 //! displayed with it. Verifying that a key matches its certificate requires cryptography, which the
-//! caller provides ([`Known`](crate::monitor::Known)).
+//! caller provides ([`ValidationContext`](crate::monitor::ValidationContext)).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -20,7 +20,7 @@ const WAITS_FOR: Duration = Duration::from_secs(60);
 /// An on-demand check request that is ready to run.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RunNow {
-    /// Identifies the runs in [`crate::result::Run::Asked`].
+    /// Identifies the runs in [`crate::result::Run::OnDemand`].
     pub nonce: u64,
     /// The number of runs.
     pub count: u32,
@@ -31,7 +31,7 @@ pub struct RunNow {
     pub target: OnDemandTarget,
     /// The timeout of each run.
     pub timeout: Duration,
-    /// Whether a caller is waiting. If so, report the results as [`super::Input::Answered`].
+    /// Whether a caller is waiting. If so, report the results as [`super::Input::CheckFinished`].
     pub returns_results: bool,
 }
 

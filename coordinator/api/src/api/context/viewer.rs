@@ -125,10 +125,10 @@ impl Viewer {
         pub async fn pings(heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, CommandError>;
         pub async fn ping_body(heartbeat: MonitorId, number: u64) -> Result<Option<Bytes>, CommandError>;
         pub async fn incidents_behind(
-            monitor: Option<MonitorId>, place: Option<IncidentCursor>, only_open: bool, limit: usize
+            monitor: Option<MonitorId>, cursor: Option<IncidentCursor>, only_open: bool, limit: usize
         ) -> Result<Vec<Arc<Incident>>, CommandError>;
         pub async fn find_incidents(
-            filter: &IncidentFilter, place: Option<IncidentCursor>, limit: usize
+            filter: &IncidentFilter, cursor: Option<IncidentCursor>, limit: usize
         ) -> Result<Vec<Arc<Incident>>, CommandError>;
         pub(in crate::api) async fn incident_ever(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
         pub(in crate::api) async fn incidents_beginning(prefix: &str) -> Result<Vec<IncidentId>, CommandError>;

@@ -1,4 +1,4 @@
-//! The `coordinator_downtime` system incident of each project. It is open while it lists a heartbeat whose ping
+//! The `own_downtime` system incident of each project. It is open while it lists a heartbeat whose ping
 //! may have been lost during a coordinator downtime. Further heartbeats are added without a notification.
 
 use vigilmon_common::duration;

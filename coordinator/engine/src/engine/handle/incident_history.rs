@@ -184,11 +184,11 @@ impl Handle {
         Ok(found)
     }
 
-    /// The next page of incidents after `place`, optionally for one monitor.
+    /// The next page of incidents after `cursor`, optionally for one monitor.
     pub async fn incidents_behind(
         &self,
         monitor: Option<MonitorId>,
-        place: Option<IncidentCursor>,
+        cursor: Option<IncidentCursor>,
         only_open: bool,
         limit: usize,
     ) -> Result<Vec<Arc<Incident>>, CommandError> {
@@ -197,30 +197,30 @@ impl Handle {
             open_only: only_open,
             ..IncidentFilter::default()
         };
-        self.find_incidents(&filter, place, limit).await
+        self.find_incidents(&filter, cursor, limit).await
     }
 
-    /// The newest incidents after `place` in the list that match the filter, however old they are.
+    /// The newest incidents after `cursor` in the list that match the filter, however old they are.
     pub async fn find_incidents(
         &self,
         filter: &IncidentFilter,
-        place: Option<IncidentCursor>,
+        cursor: Option<IncidentCursor>,
         limit: usize,
     ) -> Result<Vec<Arc<Incident>>, CommandError> {
         let matches = |one: &Incident| {
-            place.is_none_or(|place| IncidentCursor::of(one) < place) && filter.matches(one)
+            cursor.is_none_or(|cursor| IncidentCursor::of(one) < cursor) && filter.matches(one)
         };
         let only_open = !filter.accepts(IncidentStatus::Resolved);
         let mut found =
             self.project
                 .incidents
-                .find(filter.monitor, place, only_open, matches, limit);
+                .find(filter.monitor, cursor, only_open, matches, limit);
         // The history contains only resolved incidents.
         if !only_open {
             // Nothing that is older than a full page can be on it.
             let last = found.last().filter(|_| found.len() == limit);
             let oldest = last.map_or(Time::EPOCH, |last| last.decided_at);
-            let newest = place.map_or(Time::FAR_FUTURE, |place| place.decided);
+            let newest = cursor.map_or(Time::FAR_FUTURE, |cursor| cursor.decided);
             let older = self.find_older(filter, (oldest, newest), matches, limit);
             found.extend(older.await?.into_iter().map(Arc::new));
         }
@@ -252,11 +252,11 @@ mod tests {
 
     #[test]
     fn a_cursor_round_trips_through_its_page_token() {
-        let place = IncidentCursor {
+        let cursor = IncidentCursor {
             decided: Time::from_secs(5),
             id: IncidentId::from_bytes([3; 16]),
         };
-        assert_eq!(IncidentCursor::read(&place.write()), Some(place));
+        assert_eq!(IncidentCursor::read(&cursor.write()), Some(cursor));
         for bad in ["", "i:", "i:5", "i:5:x", "n:api"] {
             assert_eq!(IncidentCursor::read(bad), None, "{bad}");
         }

@@ -82,7 +82,7 @@ pub(crate) struct Owner {
 }
 
 impl Owner {
-    /// Starts without heartbeats. `downtimes` receives the heartbeats to list in the `coordinator_downtime`
+    /// Starts without heartbeats. `downtimes` receives the heartbeats to list in the `own_downtime`
     /// system incident. `bodies_max` limits the total bytes of stored ping bodies.
     pub(crate) fn new(
         context: EngineContext,
@@ -483,7 +483,7 @@ impl Owner {
         dependencies::publish(&self.context, changed, verified);
     }
 
-    /// Sends changes to the fleet owner, which maintains the `coordinator_downtime` system incident.
+    /// Sends changes to the fleet owner, which maintains the `own_downtime` system incident.
     pub(super) fn report_downtime(&mut self) {
         let heartbeats = &self.heartbeats;
         let name = |id| {

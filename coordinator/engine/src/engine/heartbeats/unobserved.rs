@@ -1,5 +1,5 @@
 //! Tracks the heartbeats whose ping may have been lost to coordinator downtime, for the
-//! `coordinator_downtime` system incident.
+//! `own_downtime` system incident.
 //!
 //! After a downtime, a heartbeat is listed when its ping is due. A server can stay at its
 //! connection limit indefinitely, which suppresses alerts. Once that outlasts a short downtime,
