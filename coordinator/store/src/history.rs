@@ -121,7 +121,7 @@ pub struct IncidentQuery {
 }
 
 impl IncidentQuery {
-    /// All archived incidents of a project.
+    /// All archived incidents of a project, for tests.
     #[must_use]
     pub fn all(project: ProjectId) -> Self {
         Self {

@@ -59,7 +59,7 @@ impl Month {
         (self.first_day, self.first_day.last_of_month())
     }
 
-    /// From its first midnight to that of the next month.
+    /// The span in UTC, for tests.
     #[must_use]
     pub fn span(self) -> Span {
         let start = |month: Self| {
@@ -74,7 +74,7 @@ impl Month {
         }
     }
 
-    /// Like [`Self::span`], with the midnights of `zone`.
+    /// From its first midnight in `zone` to that of the next month.
     #[must_use]
     pub fn span_in(self, zone: &TimeZone) -> Span {
         Days::from(self).span_in(zone)
