@@ -9,6 +9,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use rustix::process::{Signal, getpid, kill_process};
 use vigilmon_runtime::fault;
 
 struct Trigger {
@@ -59,11 +60,9 @@ fn reached(name: &str) {
     }
 }
 
-/// Sends SIGKILL with the `kill` command, because unsafe code is forbidden.
+/// Sends SIGKILL directly. A `kill` command would inherit the lock of the data directory until its `exec`,
+/// and could still hold it when the test starts the next process.
 fn kill_self() -> ! {
-    let pid = std::process::id().to_string();
-    let _ = std::process::Command::new("kill")
-        .args(["-KILL", &pid])
-        .status();
+    let _ = kill_process(getpid(), Signal::KILL);
     std::process::abort()
 }
