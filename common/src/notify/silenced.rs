@@ -87,7 +87,7 @@ pub fn cancel_obsolete(entry: OutboxEntry) -> OutboxEntry {
     }
 }
 
-/// Evaluates a waiting outbox entry and updates `incident.told`. Returns the entry to store,
+/// Evaluates a waiting outbox entry and updates `incident.notified`. Returns the entry to store,
 /// followed by the next reminder, if any. `notify` is the monitor's own list.
 pub fn decide(
     entry: OutboxEntry,

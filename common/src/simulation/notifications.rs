@@ -64,7 +64,7 @@ impl Recipients {
         }
     }
 
-    /// The number of notifications about the incident's last transition. Updates `incident.told`.
+    /// The number of notifications about the incident's last transition. Updates `incident.notified`.
     pub(super) fn count(&self, incident: &mut Incident, now: Time) -> u32 {
         let Some(routing) = &self.routing else {
             // Two zeros would compare nothing, so assume one channel with the default routing.

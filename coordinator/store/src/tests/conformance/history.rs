@@ -79,7 +79,7 @@ async fn backfilled_results_are_distinguished_before_and_after_compaction(fixtur
         let mut found: Vec<_> = found.map(|r| (r.result.started, r.backfilled)).collect();
         found.sort_unstable();
         let expected = [(at(4000), false), (at(4001), true), (at(90_000), false)];
-        assert_eq!(found, expected, "sealed: {is_compacted}");
+        assert_eq!(found, expected, "compacted: {is_compacted}");
         assert_eq!(read(fixture, &query(1)).await.len(), 5);
         history
             .compact_results(history.last(), at(200_000))
@@ -246,7 +246,7 @@ async fn results_are_newest_first_by_region_time_and_limit(fixture: &mut Fixture
         assert_eq!(
             read(fixture, &query(1)).await,
             all,
-            "sealed: {is_compacted}"
+            "compacted: {is_compacted}"
         );
         let limited = ResultQuery {
             limit: 7,
@@ -364,13 +364,13 @@ async fn a_late_result_joins_those_compacted_before(fixture: &mut Fixture) {
         .cloned()
         .partition(|r| r.result.started == at(300));
     fixture.stores.history.append(&in_time).await.unwrap();
-    let sealed = fixture
+    let compacted = fixture
         .stores
         .history
         .compact_results(HistoryNo(1), at(3600))
         .await
         .unwrap();
-    assert_eq!(sealed, 9);
+    assert_eq!(compacted, 9);
     fixture.stores.history.append(&late).await.unwrap();
     let sorted: Vec<_> = results.into_iter().rev().collect();
     assert_eq!(read(fixture, &query(1)).await, sorted);
