@@ -4,8 +4,9 @@
 //! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`,
 //! `format-12` from `0d6d98a`, `format-17` from `56c8854`, `format-22` from `82eaba6`, `format-26` from
 //! `7cf6d0c`, `format-29` from `43885c5`, `format-33` from `68f9566`, `format-35` from `f0a2c6d`,
-//! `format-36` from `eb842c0`, `format-37` from `cea7d0e` and `format-41` from `d1a0039`. `format-5` has
-//! agent tokens only, as a data directory and as a PostgreSQL dump. Nothing listens at the addresses in them.
+//! `format-36` from `eb842c0`, `format-37` from `cea7d0e`, `format-41` from `d1a0039` and `format-43` from
+//! `adbfd92`. `format-5` has agent tokens only, as a data directory and as a PostgreSQL dump. Nothing listens
+//! at the addresses in them.
 
 use std::fmt::{Debug, Display};
 use std::path::{Path, PathBuf};
@@ -35,6 +36,7 @@ use crate::cli::restoration::applied;
 use crate::fixture::WAIT_TIMEOUT;
 
 mod format_41;
+mod format_43;
 
 /// Fields that change by themselves while the coordinator runs.
 const LIVE: &[&str] = &[

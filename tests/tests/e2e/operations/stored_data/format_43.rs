@@ -1,0 +1,95 @@
+//! The sample of format 43. Its `config.yaml` created the configuration, and has values that new
+//! input may not have, or that are masked. They must keep working, also in the unchanged file.
+
+use reqwest::Method;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use vigilmon_tests::background;
+use vigilmon_tests::command_line::{json, ok};
+use vigilmon_tests::mail::MailServer;
+use vigilmon_tests::up::{Options, Up};
+
+use super::{
+    assert_same_objects, assert_same_settings, recorded_output, restored, sample, starting_at,
+    unpacked,
+};
+use crate::cli::restoration::applied;
+
+/// Shortly after the sample's coordinator was stopped.
+const STOPPED: &str = "2027-01-08T12:57:00Z";
+
+fn directory_and_backup() -> [TempDir; 2] {
+    [unpacked(43), restored(43)]
+}
+
+/// The sample's email channel needs an SMTP server.
+fn options(smtp: &MailServer) -> Options {
+    starting_at(STOPPED).smtp(smtp)
+}
+
+#[test]
+fn the_settings_projects_and_incidents_are_complete() {
+    let (recorded, smtp) = (recorded_output(43), MailServer::start());
+    for directory in directory_and_backup() {
+        let up = Up::start_in(directory, &options(&smtp));
+        let cli = up.cli();
+        assert_same_settings(&recorded, &cli);
+        assert_eq!(
+            ok(&cli, "export --show-secrets"),
+            recorded["export_with_secrets"]
+        );
+        assert_eq!(ok(&cli, "--project acme export"), recorded["acme_export"]);
+        assert_eq!(json(&cli, "project list"), recorded["projects"]);
+        assert_same_objects(&recorded["heartbeats"], &cli.rows(&["heartbeat", "list"]));
+        assert_same_objects(&recorded["incidents"], &cli.rows(&["incident", "list"]));
+        assert_eq!(json(&cli, "heartbeat pings backup"), recorded["pings"]);
+        let output = "pg_dump: connection refused\nno dump was written\n";
+        assert_eq!(ok(&cli, "heartbeat body backup 1"), output);
+
+        ok(&cli, "channel test mail");
+    }
+    assert_eq!(smtp.subjects_to("ops@mail_relay.example").len(), 2);
+}
+
+#[test]
+fn the_firing_alert_keeps_its_labels_and_source_and_resolves() {
+    let (recorded, smtp) = (recorded_output(43), MailServer::start());
+    let firing = &recorded["firing"];
+    let url: reqwest::Url = recorded["incoming_url"].as_str().unwrap().parse().unwrap();
+    let mut alert = recorded["alert"].clone();
+    alert["status"] = "resolved".into();
+    let body = json!({"alerts": [alert]}).to_string();
+    for directory in directory_and_backup() {
+        let up = Up::start_in(directory, &options(&smtp));
+        let show = || -> Value {
+            up.cli()
+                .json(&["incident", "show", firing["id"].as_str().unwrap()])
+        };
+        assert_eq!(show()["status"], "open");
+        assert_eq!(show()["monitor"], firing["monitor"]);
+        let url = up.url(url.path());
+        background::send(Method::POST, &url, "application/json", body.as_bytes()).unwrap();
+        assert_eq!(show()["status"], "resolved");
+    }
+}
+
+#[test]
+fn the_original_file_and_the_exports_apply_without_changes() {
+    let (recorded, smtp) = (recorded_output(43), MailServer::start());
+    let file = sample(43, "config.yaml");
+    let options = options(&smtp).args(&["-f", file.to_str().unwrap()]);
+    for directory in directory_and_backup() {
+        let up = Up::start_in(directory, &options);
+        let cli = up.cli();
+        for text in [
+            std::fs::read_to_string(&file).unwrap(),
+            recorded["export"].as_str().unwrap().to_owned(),
+            recorded["export_with_secrets"].as_str().unwrap().to_owned(),
+            ok(&cli, "export"),
+            ok(&cli, "export --show-secrets"),
+        ] {
+            assert_eq!(applied(&cli, &text, "").out, "no changes\n", "{text}");
+        }
+        assert_same_settings(&recorded, &cli);
+    }
+}
