@@ -20,7 +20,6 @@ use crate::init::Init;
 use crate::options::Options;
 use crate::{copy, health, restore};
 
-#[must_use]
 pub fn main() -> ExitCode {
     let arguments: Arguments = environment::parse();
     match &arguments.instead {

@@ -10,7 +10,7 @@
 # The Cargo profile. Released images use `dist`, which optimizes all code and builds slowly.
 ARG PROFILE=release
 
-FROM rust:1.95-bookworm AS sources
+FROM rust:1.100-bookworm AS sources
 RUN apt-get update \
     && apt-get install -y --no-install-recommends binutils busybox ca-certificates libc6 libgcc-s1
 WORKDIR /src

@@ -156,7 +156,7 @@ pub(crate) async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
 
 /// A job that pings as documented, with `curl --retry 5`.
 async fn ping(sim: Arc<Sim>, job: usize) {
-    for run in 0.. {
+    for run in 0..u32::MAX {
         sim.sleep_until(JOB_EVERY * run + secs(7)).await;
         if sim.is_active(Kind::JobStops { job }) {
             sim.record().jobs[job].skipped_at = Some(sim.now());

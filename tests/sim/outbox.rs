@@ -192,7 +192,7 @@ fn send(sim: &Sim, entries: &[OutboxEntry]) -> DeliveryOutcome {
         Some(Receiver::Fails) => DeliveryOutcome::of_status(503, None),
         Some(Receiver::LimitsRate) => DeliveryOutcome::of_status(
             429,
-            Some(RETRY_AFTER).filter(|_| !sim.has(Defect::RetryAfterIgnored)),
+            (!sim.has(Defect::RetryAfterIgnored)).then_some(RETRY_AFTER),
         ),
         Some(Receiver::AcceptsThenResets) => {
             DeliveryOutcome::Failed(Failure::transient("connection reset"))

@@ -10,7 +10,6 @@ use crate::telemetry;
 const EXIT_USAGE: u8 = 2;
 
 /// Prints a usage or configuration error, and returns its exit code.
-#[must_use]
 pub fn usage_error(text: &str) -> ExitCode {
     print_error(text);
     ExitCode::from(EXIT_USAGE)

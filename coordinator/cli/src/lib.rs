@@ -155,7 +155,6 @@ fn print_help_or_error(mut error: clap::Error) -> u8 {
 }
 
 /// Parses the arguments, runs the command and returns its exit code.
-#[must_use]
 pub fn main() -> ExitCode {
     let arguments = match matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,

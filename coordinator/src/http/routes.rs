@@ -85,6 +85,7 @@ impl Routes {
     }
 }
 
+#[expect(clippy::result_large_err, reason = "the request in `Ok` is larger")]
 async fn check_api_host(
     State(hosts): State<Arc<Hosts>>,
     request: Request,

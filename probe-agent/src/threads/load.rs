@@ -82,7 +82,7 @@ impl Load {
         // It fails only if `fill` returns `None`.
         let _ = self
             .drained_at
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, fill);
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, fill);
     }
 
     /// Runs a check and adds it to the load.

@@ -132,7 +132,10 @@ pub fn definition_to_wire(
     v1::SilenceDefinition {
         name: silence.name(),
         reason: silence.reason.clone(),
-        announce: Some(silence.announcement.clone()).filter(|_| silence.maintenance.is_some()),
+        announce: silence
+            .maintenance
+            .is_some()
+            .then(|| silence.announcement.clone()),
         monitors: silence.monitors.iter().map(ToString::to_string).collect(),
         labels: silence.labels.clone().into_iter().collect(),
         severities: silence

@@ -52,7 +52,7 @@ fn reached(name: &str) {
         return;
     }
     let passes = &trigger.passes;
-    let left = passes.fetch_update(Ordering::AcqRel, Ordering::Acquire, |n| n.checked_sub(1));
+    let left = passes.try_update(Ordering::AcqRel, Ordering::Acquire, |n| n.checked_sub(1));
     if left.is_err() {
         tracing::warn!(point = name, "fault point ends the process");
         vigilmon_runtime::telemetry::flush();

@@ -102,7 +102,7 @@ impl Faulty {
     fn spend(&self) -> Result<&FjallTables, Cause> {
         let spent = self
             .budget
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1));
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1));
         spent
             .map(|_| &self.tables)
             .map_err(|_| Cause::new("interrupted"))

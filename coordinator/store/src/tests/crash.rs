@@ -43,7 +43,7 @@ fn group_of(n: u64) -> Vec<RegionResult> {
 /// Commits until an error occurs. Commit `n` atomically writes an outbox entry, an incident and
 /// revision `n`.
 async fn commit_until_error(state: &dyn StateStore, from: u64) -> StoreError {
-    for n in from.. {
+    for n in from..u64::MAX {
         let changes = vec![
             entry_of(n),
             Change::PutIncident(Box::new(samples::incident(1, incident_size(n)))),
@@ -58,7 +58,7 @@ async fn commit_until_error(state: &dyn StateStore, from: u64) -> StoreError {
 }
 
 async fn append_until_error(history: &HistoryStore, lane: u64) -> StoreError {
-    for n in 0.. {
+    for n in 0..u64::MAX {
         let seed = lane * 1_000_000 + n;
         match history.append(&group_of(seed)).await {
             Ok(no) => println!("acked group {} {seed}", no.0),
@@ -419,7 +419,7 @@ async fn the_child_summarises_until_it_is_killed() {
     };
     let data = DataDir::open(Path::new(&directory)).unwrap();
     let history = opened(&data).await.unwrap().stores.history;
-    for n in history.last().0.. {
+    for n in history.last().0..u64::MAX {
         let no = history.append(&late_group(n)).await.unwrap();
         // The first groups arrive while their hours are recent. The others arrive late.
         let early = DAY_START + HOUR * HOURS + Duration::from_mins(11);

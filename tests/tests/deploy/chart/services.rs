@@ -82,7 +82,7 @@ impl Drop for Proxy {
 }
 
 async fn forward(listener: TcpListener, endpoints: Endpoints) {
-    for turn in 0_usize.. {
+    for turn in 0..usize::MAX {
         let (mut client, _) = listener.accept().await.unwrap();
         let endpoints = endpoints.lock().unwrap().clone();
         if let Some(index) = turn.checked_rem(endpoints.len()) {

@@ -84,8 +84,10 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
     );
     let up = end.body["data"]["incident"]["up_seconds"].as_f64().unwrap();
     let actual_up = changed_at[5..]
-        .chunks_exact(2)
-        .map(|pair| pair[1] - pair[0])
+        .as_chunks()
+        .0
+        .iter()
+        .map(|&[start, end]| end - start)
         .sum();
     assert_close(Duration::from_secs_f64(up), actual_up, CHECK_INTERVAL * 3);
     let mail = wait::until("the last email", WAIT_TIMEOUT, || {

@@ -153,7 +153,7 @@ impl RunRow {
         let at = self.facts.iter().position(|(name, _)| *name == HINT);
         let hint = at.map(|at| self.facts.remove(at).1);
         match self.suggested.take() {
-            Some(assertion) => self.suggested_assertion = Some(assertion).filter(|_| as_button),
+            Some(assertion) => self.suggested_assertion = as_button.then_some(assertion),
             None => self.hint = hint,
         }
     }

@@ -273,11 +273,11 @@ fn grpc_health_is_not_serving_while_the_database_is_down() {
         assert_contains_all(&check(node), &[SERVING]);
     }
     postgres.stop();
-    for node in 0..2 {
+    for (index, node) in cluster.nodes.iter().enumerate() {
         wait::until_true_slow("the database error is reported", WAIT_TIMEOUT, || {
-            curl(&[&cluster.nodes[node].url("/health/ready")]).contains("database is not available")
+            curl(&[&node.url("/health/ready")]).contains("database is not available")
         });
-        assert_contains_all(&check(node), &[NOT_SERVING]);
+        assert_contains_all(&check(index), &[NOT_SERVING]);
     }
 }
 

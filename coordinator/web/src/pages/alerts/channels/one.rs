@@ -202,7 +202,10 @@ fn attempted_delivery(ctx: &Viewer, record: &DeliveryRecord) -> Delivery {
     let rejected_recipients = record.rejected_recipients.iter();
     let rejected_recipients =
         rejected_recipients.map(|one| format!("{}: {}", one.receiver, one.detail));
-    let detail = Some(record.detail.clone()).filter(|_| record.rejected_recipients.is_empty());
+    let detail = record
+        .rejected_recipients
+        .is_empty()
+        .then(|| record.detail.clone());
     Delivery {
         resend: api::delivery::is_current_opening(ctx, record).then_some(record.entry_id),
         what: what(&record.subject, &record.event),
