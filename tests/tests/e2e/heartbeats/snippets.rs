@@ -437,7 +437,7 @@ fn the_rust_snippet_pings_on_success_and_failure() {
     }
 }
 
-/// The workspace's builds of the Rust snippet's dependencies.
+/// The name and file of each library and macro crate that the workspace has built.
 struct Crates(Vec<(String, String)>);
 
 impl Crates {
@@ -448,10 +448,11 @@ impl Crates {
             .filter_map(|line| serde_json::from_str(line).ok());
         let library = |message: Value| {
             let name = message["target"]["name"].as_str()?.to_owned();
-            let is_required = ["reqwest", "tokio"].contains(&&*name);
-            let files = message["filenames"].as_array().filter(|_| is_required)?;
-            let mut files = files.iter().filter_map(Value::as_str);
-            let file = files.find(|file| file.ends_with(".rlib"))?;
+            let mut files = message["filenames"]
+                .as_array()?
+                .iter()
+                .filter_map(Value::as_str);
+            let file = files.find(|file| file.ends_with(".rlib") || file.ends_with(".so"))?;
             Some((name, file.to_owned()))
         };
         Self(messages.filter_map(library).collect())
@@ -465,7 +466,9 @@ impl Crates {
             .current_dir(directory)
             .args(["--edition", "2024", file]);
         for (name, path) in &self.0 {
-            compiler.args(["--extern", &format!("{name}={path}")]);
+            if ["reqwest", "tokio"].contains(&name.as_str()) {
+                compiler.args(["--extern", &format!("{name}={path}")]);
+            }
             let parent = Path::new(path).parent().unwrap();
             compiler
                 .arg("-L")
