@@ -105,7 +105,7 @@ impl Zone {
     }
 
     fn format_timestamp(&self, at: Timestamp, with_seconds: bool) -> String {
-        let local = at.to_zoned(self.rules());
+        let local = at.to_zoned_datetime(self.rules());
         let clock = if with_seconds { "%H:%M:%S" } else { "%H:%M" };
         // Many zones have only a number, such as `+04`, as their abbreviation.
         let is_numeric = local.strftime("%Z").to_string().starts_with(['+', '-']);

@@ -69,7 +69,7 @@ pub(crate) fn elapsed_text(span: Duration) -> String {
 
 fn local_text(at: Option<&prost_types::Timestamp>, pattern: &str) -> String {
     let at = time(at).and_then(|at| Timestamp::from_millisecond(at.as_millis()).ok());
-    let local = at.map(|at| at.to_zoned(local_zone::for_display().clone()));
+    let local = at.map(|at| at.to_zoned_datetime(local_zone::for_display().clone()));
     local.map_or_else(|| "-".to_owned(), |at| at.strftime(pattern).to_string())
 }
 

@@ -216,7 +216,7 @@ pub(super) fn hour_of_day(time: Time) -> u8 {
 /// Months since the start of year 0, in UTC. Summaries expire by month.
 pub(super) fn month_of(time: Time) -> i32 {
     let at = jiff::Timestamp::from_millisecond(time.as_millis());
-    let date = at.map(|at| at.to_zoned(jiff::tz::TimeZone::UTC).date());
+    let date = at.map(|at| at.to_zoned_datetime(jiff::tz::TimeZone::UTC).date());
     date.map_or(0, |date| {
         i32::from(date.year()) * 12 + i32::from(date.month()) - 1
     })

@@ -49,7 +49,7 @@ impl TimeInput {
         if text.contains('[') {
             let parse = |database| {
                 DateTimeParser::new()
-                    .parse_zoned_with(&database, &text)
+                    .parse_zoned_datetime_with(&database, &text)
                     .ok()
             };
             let zoned = zones::databases()

@@ -146,7 +146,7 @@ fn in_zone(mut failure: Failure, times: [Option<Time>; 2], zone: &TimeZone) -> F
             continue;
         };
         let local = at
-            .to_zoned(zone.clone())
+            .to_zoned_datetime(zone.clone())
             .strftime("%Y-%m-%d %H:%M:%S %Z")
             .to_string();
         for message in &mut failure.messages {

@@ -37,7 +37,7 @@ impl ShiftZone {
 
     fn format(&self, at: Option<&prost_types::Timestamp>, pattern: &str) -> String {
         let at = format::time(at).and_then(|at| Timestamp::from_millisecond(at.as_millis()).ok());
-        let zoned = at.map(|at| at.to_zoned(self.0.clone()));
+        let zoned = at.map(|at| at.to_zoned_datetime(self.0.clone()));
         zoned.map_or_else(|| "-".to_owned(), |at| at.strftime(pattern).to_string())
     }
 }

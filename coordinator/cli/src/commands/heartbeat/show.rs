@@ -376,7 +376,11 @@ fn local(time: Time, zone: &str) -> String {
     let at = jiff::Timestamp::from_millisecond(time.as_millis());
     at.ok().zip(zones::get(zone)).map_or_else(
         || time.to_rfc3339(),
-        |(at, zone)| at.to_zoned(zone).strftime("%a %F %H:%M").to_string(),
+        |(at, zone)| {
+            at.to_zoned_datetime(zone)
+                .strftime("%a %F %H:%M")
+                .to_string()
+        },
     )
 }
 

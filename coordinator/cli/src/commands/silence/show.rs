@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use serde_json::{Value, json};
 use vigilmon_common::matcher::label_texts;
 use vigilmon_proto::v1;
@@ -129,9 +129,9 @@ fn severities(matching: &v1::SilenceMatch) -> Vec<String> {
         .collect()
 }
 
-fn local(at: Option<prost_types::Timestamp>) -> Zoned {
+fn local(at: Option<prost_types::Timestamp>) -> ZonedDateTime {
     // Every time is printed with its zone, so UTC is a safe fallback.
     static ZONE: LazyLock<TimeZone> = LazyLock::new(|| local_zone::get().unwrap_or(TimeZone::UTC));
     let at = Timestamp::from_second(at.unwrap_or_default().seconds);
-    at.unwrap_or_default().to_zoned(ZONE.clone())
+    at.unwrap_or_default().to_zoned_datetime(ZONE.clone())
 }

@@ -1,7 +1,7 @@
 //! Who is on call now, by name, for the pages that mention rotations.
 
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use vigilmon_api::api::{Resources, Viewer};
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::Channel;
@@ -65,7 +65,7 @@ pub(super) fn member_names(directory: &Resources, rotation: &Rotation) -> Vec<St
     members.map(|member| names(directory, member)).collect()
 }
 
-pub(super) fn zoned(at: Time, zone: &TimeZone) -> Zoned {
+pub(super) fn zoned(at: Time, zone: &TimeZone) -> ZonedDateTime {
     let at = Timestamp::from_millisecond(at.as_millis()).unwrap_or(Timestamp::MAX);
-    at.to_zoned(zone.clone())
+    at.to_zoned_datetime(zone.clone())
 }

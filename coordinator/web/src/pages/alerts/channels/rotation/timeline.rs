@@ -4,7 +4,7 @@
 //! has a number, which labels rows of short shifts. The table of shifts also lists bars without a label.
 
 use jiff::tz::TimeZone;
-use jiff::{ToSpan, Zoned};
+use jiff::{ToSpan, ZonedDateTime};
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 use vigilmon_common::time::Time;
 
@@ -31,7 +31,7 @@ pub(super) struct NamedShift {
 }
 
 /// The starts of today, of the following days, and of the day after the last.
-pub(super) struct Days(Vec<Zoned>);
+pub(super) struct Days(Vec<ZonedDateTime>);
 
 pub(super) struct Timeline {
     pub(super) is_daily: bool,
@@ -76,7 +76,7 @@ impl std::fmt::Display for Percent {
 impl Days {
     pub(super) fn from_today(now: Time, zone: &TimeZone) -> Self {
         let dates = zoned(now, zone).date().series(1.day());
-        let starts = dates.filter_map(|date| date.to_zoned(zone.clone()).ok());
+        let starts = dates.filter_map(|date| date.to_zoned_datetime(zone.clone()).ok());
         Self(starts.take(DAYS + 1).collect())
     }
 
@@ -97,8 +97,8 @@ impl Timeline {
         let is_daily = shifts.len() > WEEKLY_SHIFTS_MAX;
         let length = if is_daily { 1 } else { 7 };
         let rows = || days.0.windows(length + 1).step_by(length);
-        let row = |starts: &[Zoned]| {
-            let label = |day: &Zoned| {
+        let row = |starts: &[ZonedDateTime]| {
+            let label = |day: &ZonedDateTime| {
                 let date = day.strftime("%b %-d").to_string();
                 (day.strftime("%a").to_string(), date)
             };
@@ -151,12 +151,12 @@ pub(super) fn near_time(at: Time, zone: &TimeZone) -> String {
     zoned(at, zone).strftime("%a %b %-d, %H:%M").to_string()
 }
 
-fn instant(at: &Zoned) -> Time {
+fn instant(at: &ZonedDateTime) -> Time {
     Time::from_millis(at.timestamp().as_millisecond())
 }
 
 /// The position of a time in the row whose days lie between `starts`, clamped to the row.
-fn position(starts: &[Zoned], at: Time) -> i64 {
+fn position(starts: &[ZonedDateTime], at: Time) -> i64 {
     let (mut elapsed, mut count) = (0, 0);
     for (start, end) in starts.iter().zip(starts.iter().skip(1)) {
         let (start, end) = (instant(start).as_millis(), instant(end).as_millis());
@@ -168,7 +168,7 @@ fn position(starts: &[Zoned], at: Time) -> i64 {
 }
 
 /// The part of a shift that lies in a row, without labels.
-fn bar(starts: &[Zoned], shift: &NamedShift, index: usize) -> Option<Bar> {
+fn bar(starts: &[ZonedDateTime], shift: &NamedShift, index: usize) -> Option<Bar> {
     let (first, last) = (starts.first()?, starts.last()?);
     if shift.ends_at <= instant(first) || shift.starts_at >= instant(last) {
         return None;
