@@ -117,6 +117,7 @@ mod tests {
             "null",
             "007",
             "a\n b\n",
+            "\ta\nb",
         ];
         for text in texts {
             let yaml = format!("- {{body: {text:?}, contains: {text:?}, form: {{a: {text:?}}}}}");

@@ -269,39 +269,49 @@ impl Builder<'_> {
 
     fn on(&mut self, event: Event<'_>, location: Location) -> Result<(), String> {
         match event {
-            Event::DocumentStart(..) => {
+            Event::DocumentStart { .. } => {
                 self.anchors.clear();
                 self.weight = 0;
             }
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar {
+                value,
+                style,
+                anchor_id,
+                tag,
+                ..
+            } => {
                 if tag.is_some() && !matches!(self.dialect, Dialect::Foreign) {
                     self.problems
                         .add(location, "YAML tags are not supported; remove the tag, or quote a value that starts with `!`");
                 }
-                self.scalar(&text, style, anchor, location)?;
+                self.scalar(&value, style, anchor_id, location)?;
             }
-            Event::Alias(_) if matches!(self.dialect, Dialect::Literal) => {
+            Event::Alias { .. } if matches!(self.dialect, Dialect::Literal) => {
                 return Err("YAML aliases are not supported here; repeat the value".to_owned());
             }
-            Event::Alias(anchor) => {
-                let node = self.anchors.get(&anchor).cloned();
+            Event::Alias { anchor_id, .. } => {
+                let node = self.anchors.get(&anchor_id).cloned();
                 let node = node.ok_or("an alias cannot refer to a node that contains it")?;
                 self.size.add(node.bytes)?;
                 let weight = node.weight;
                 self.attach(node, weight)?;
             }
-            Event::SequenceStart(_, anchor, _) => self.open(Open::List {
+            Event::SequenceStart {
+                anchor_id: anchor, ..
+            } => self.open(Open::List {
                 place: location,
                 anchor,
                 items: Vec::new(),
             })?,
-            Event::MappingStart(_, anchor, _) => self.open(Open::Map {
+            Event::MappingStart {
+                anchor_id: anchor, ..
+            } => self.open(Open::Map {
                 place: location,
                 anchor,
                 entries: Vec::new(),
                 key: None,
             })?,
-            Event::SequenceEnd | Event::MappingEnd => self.close()?,
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => self.close()?,
             _ => {}
         }
         Ok(())
@@ -321,7 +331,7 @@ impl Builder<'_> {
             *key = Some((text.to_owned(), location));
             return Ok(());
         }
-        let is_null = style == ScalarStyle::Plain && NULLS.contains(&text);
+        let is_null = matches!(style, ScalarStyle::Plain { .. }) && NULLS.contains(&text);
         let expanded = match self.dialect {
             // Counted during expansion, because a single string can repeat a variable many times.
             Dialect::Vigilmon(env) => expand(text, &|name| {
