@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use reqwest::Method;
 use serde_json::Value;
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::{add_project, fails, ok};
 use vigilmon_tests::mail::{Mail, MailServer, Protection};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
-use vigilmon_tests::wait;
+use vigilmon_tests::{background, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
 
@@ -384,4 +386,60 @@ fn an_alert_with_the_most_recipients_and_the_longest_url_is_delivered() {
     assert_delivered("DOWN");
     target.behave(Behaviour::healthy());
     assert_delivered("UP");
+}
+
+/// Such a domain is no valid hostname, but internal DNS zones and SMTP servers accept it.
+#[test]
+fn a_sender_and_a_recipient_can_have_an_underscore_in_their_domain() {
+    let smtp = MailServer::start();
+    let sender = "Wächter <vigilmon@my_app.internal>";
+    let options = Options::coordinator().env("VIGILMON_SMTP_URL", &smtp.url());
+    let up = Up::start(&options.env("VIGILMON_SMTP_FROM", sender));
+    let cli = up.cli();
+    let recipients = ["ops@mail_relay.example", "ops@example.com"];
+    ok(
+        &cli,
+        &format!("channel add mail --email {}", recipients.join(",")),
+    );
+    ok(&cli, "channel test mail");
+    let mail = smtp.messages().pop().unwrap();
+    assert_eq!(mail.from, "vigilmon@my_app.internal");
+    assert_eq!(mail.to, recipients);
+    assert_eq!(mail.headers["From"], sender);
+    assert_eq!(mail.headers["To"], recipients.join(", "));
+
+    ok(&cli, "heartbeat add job --every 1h");
+    ok(
+        &cli,
+        "status-page add acme --title Acme --monitors job --subscriptions on",
+    );
+    let (url, form) = (
+        up.url("/status/acme/subscribe"),
+        "application/x-www-form-urlencoded",
+    );
+    background::send(Method::POST, &url, form, b"email=reader@example.com").unwrap();
+    let mail = wait::until("the confirmation", WAIT_TIMEOUT, || {
+        smtp.messages().into_iter().nth(1)
+    });
+    assert_eq!(mail.headers["From"], "Acme <vigilmon@my_app.internal>");
+
+    for address in [
+        "ops@_relay.example",
+        "ops@mail_relay.example\r\nBcc:x@example.com\r\nDATA",
+    ] {
+        let done = cli.run(&["channel", "add", "bad", "--email", address]);
+        assert!(
+            done.err.contains("is not a valid email address"),
+            "{done:#?}"
+        );
+    }
+    let untrusted = up
+        .cli()
+        .env("VIGILMON_TOKEN", &add_project(&cli, "acme", ""));
+    let error = fails(
+        &untrusted,
+        "channel add mail --email ops@mail_relay.example",
+        1,
+    );
+    assert!(error.contains("is not a member"), "{error}");
 }
