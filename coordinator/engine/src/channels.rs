@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use data_encoding::HEXLOWER;
-use lettre::Address;
 use standardwebhooks::Webhook;
 use tokio::runtime::Handle;
 use url::{Host, Url};
@@ -154,7 +153,7 @@ impl Checker {
         let mut recipients = Vec::new();
         let mut cached_problem = None;
         for text in &to {
-            let Ok(address) = text.parse::<Address>() else {
+            let Some(address) = address::parse(text) else {
                 let message = format!("`{text}` is not a valid email address");
                 let remedy = "use an address such as ops@example.com";
                 problems.add("email.to", message, remedy);

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use vigilmon_common::notify::delivery::Failure;
 
-pub(crate) mod address;
+pub mod address;
 pub mod message;
 mod priority;
 mod relay;

@@ -4,6 +4,7 @@ use vigilmon_common::notify::email::addresses;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::StatusPage;
 use vigilmon_engine::channels::MEMBERS_REMEDY;
+use vigilmon_engine::smtp;
 use vigilmon_proto::v1::channel::Kind;
 
 use super::{ApiError, Editor, Result, Viewer};
@@ -15,7 +16,7 @@ pub(super) fn check_recipients(ctx: &Editor, kind: Option<&Kind>, problems: &mut
     };
     for address in addresses(&email.to) {
         // A malformed address has its own problem.
-        if address.parse::<lettre::Address>().is_ok() && !ctx.is_member(&address) {
+        if smtp::address::parse(&address).is_some() && !ctx.is_member(&address) {
             let message = format!("`{address}` is not a member of this project");
             problems.add("email.to", message, MEMBERS_REMEDY);
         }

@@ -288,9 +288,8 @@ pub(super) fn recipient_count(to: &[String], recipients: &Recipients) -> usize {
 fn select_recipients(to: &[String], recipients: &Recipients) -> Result<Vec<Recipient>, String> {
     let mut receivers = Vec::new();
     for text in to {
-        let address: Address = text
-            .parse()
-            .map_err(|_| format!("`{text}` is not a valid email address"))?;
+        let address =
+            address::parse(text).ok_or_else(|| format!("`{text}` is not a valid email address"))?;
         let identity = address::identity(&address);
         let is_included = match &recipients.only {
             Some(only) => *only == identity,

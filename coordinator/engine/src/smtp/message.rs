@@ -2,12 +2,15 @@
 
 use std::time::{Duration, SystemTime};
 
-use lettre::Address;
-use lettre::message::header::{ContentTransferEncoding, HeaderName, HeaderValue};
-use lettre::message::{Body, Mailbox, Message, MessageBuilder};
+use lettre::address::{Address, Envelope};
+use lettre::message::header::{
+    ContentTransferEncoding, From as FromHeader, HeaderName, HeaderValue, Headers,
+};
+use lettre::message::{Body, Mailbox, Mailboxes, Message, MessageBuilder};
 use vigilmon_common::text::truncate;
 use vigilmon_common::time::Time;
 
+use super::address::parse_mailbox;
 use super::one_line;
 
 /// The longest ASCII word in a header, in bytes. lettre folds ASCII text only between words, and
@@ -17,8 +20,11 @@ const WORD_MAX: usize = 200;
 /// Starts an automatically generated email. `key` is the unique part of its Message-ID.
 pub fn builder(from: &Mailbox, subject: &str, date: Time, key: &str) -> MessageBuilder {
     let millis = u64::try_from(date.as_millis()).unwrap_or(0);
+    // Without an envelope, lettre would parse `To`, and reject some of our addresses. Sessions do not use it.
+    let envelope = Envelope::new(None, vec![from.email.clone()]).expect("there is a recipient");
     Message::builder()
-        .from(from.clone())
+        .envelope(envelope)
+        .raw_header(sender(from))
         .subject(literal(subject))
         .date(SystemTime::UNIX_EPOCH + Duration::from_millis(millis))
         .message_id(Some(format!("<{key}@{}>", from.email.domain())))
@@ -26,20 +32,30 @@ pub fn builder(from: &Mailbox, subject: &str, date: Time, key: &str) -> MessageB
         .raw_header(header("X-Auto-Response-Suppress", "All"))
 }
 
-/// The mailbox with another display name, or unchanged if lettre would reject that name.
+/// The `From` header. lettre sends the encoded value, but always parses the raw one. The raw value is
+/// therefore a placeholder that it accepts.
+fn sender(from: &Mailbox) -> HeaderValue {
+    let mut headers = Headers::new();
+    headers.set(FromHeader::from(Mailboxes::from(from.clone())));
+    let line = headers.to_string();
+    let encoded = line.trim_prefix("From: ").trim_suffix("\r\n").to_owned();
+    let name = HeaderName::new_from_ascii_str("From");
+    HeaderValue::dangerous_new_pre_encoded(name, "sender@example.com".to_owned(), encoded)
+}
+
+/// The mailbox with another display name, or unchanged if that name is invalid.
 pub(crate) fn named(mailbox: &Mailbox, name: &str) -> Mailbox {
     let named = Mailbox::new(Some(literal(name)), mailbox.email.clone());
-    // lettre parses the header again when it builds the message.
-    match named.to_string().parse::<Mailbox>() {
-        Ok(_) => named,
-        Err(_) => mailbox.clone(),
+    match parse_mailbox(&named.to_string()) {
+        Some(_) => named,
+        None => mailbox.clone(),
     }
 }
 
 /// The `To` header, with one address per line. lettre never folds a list of addresses.
 pub(crate) fn recipients(addresses: &[Address]) -> HeaderValue {
     let addresses: Vec<&str> = addresses.iter().map(AsRef::as_ref).collect();
-    // An `Address` contains no line break. lettre parses the raw value to build the envelope.
+    // An `Address` contains no line break.
     let (raw, folded) = (addresses.join(", "), addresses.join(",\r\n "));
     HeaderValue::dangerous_new_pre_encoded(HeaderName::new_from_ascii_str("To"), raw, folded)
 }

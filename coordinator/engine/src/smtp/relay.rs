@@ -16,7 +16,7 @@ use vigilmon_common::redact::Secret;
 use vigilmon_common::server_names;
 use vigilmon_runtime::tls;
 
-use super::address::wire_form;
+use super::address::{parse_mailbox, wire_form};
 use super::priority::Priority;
 
 /// The default ports for implicit TLS, STARTTLS and plaintext.
@@ -123,7 +123,7 @@ impl Smtp {
     /// The URL or the sender is malformed. All problems are listed, and none contains the password.
     pub fn parse(url: &Secret, from: &str) -> Result<Self, Problems> {
         let mut problems = Problems::none();
-        let sender = from.parse::<Mailbox>().ok();
+        let sender = parse_mailbox(from);
         if sender.is_none() {
             let message = match from {
                 "" => "is not set".to_owned(),
