@@ -37,9 +37,9 @@ pub use operations::{cluster, storage};
 pub use {access::setup_code, operations::server_settings};
 
 pub use vigilmon_model::{
-    address, annotations, assertion, certificate, csv, dependency, difference, duration,
-    exposition, form_data, id, identity, join_token, keyword_enum, matcher, monitor, name, outcome,
-    plural, problem, proxy, public_url, quorum, rate_limit, rdap, redact, result, scalar, schedule,
-    server_names, session, shell, text, time, time_input, trace, vote,
+    address, annotations, assertion, certificate, csv, dependency, difference, duration, form_data,
+    id, identity, join_token, keyword_enum, matcher, monitor, name, outcome, plural, problem,
+    proxy, public_url, quorum, rate_limit, rdap, redact, result, scalar, schedule, server_names,
+    session, shell, text, time, time_input, trace, vote,
 };
 pub use vigilmon_model::{percent, phrase, sql_dump, zones};

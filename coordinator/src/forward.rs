@@ -24,7 +24,7 @@ use vigilmon_common::cluster::Identity;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_common::storage::outage::{AlertState, StoreOutage};
 use vigilmon_common::time::Time;
-use vigilmon_engine::metrics::HttpMetrics;
+use vigilmon_engine::metrics::{HttpMetrics, metrics_page, requested_format};
 use vigilmon_runtime::clock::tokio_now;
 use vigilmon_web::forwarded_host::forwarded_hosts;
 use vigilmon_web::hosts::{Hosts, KnownHost, request_host};
@@ -222,10 +222,10 @@ impl Dispatcher {
                 .oneshot(request)
                 .await
                 .into_response(),
-            (_, "/metrics") => vigilmon_engine::metrics::metrics_page(
-                request.headers(),
-                self.0.counters.render_standby(),
-            ),
+            (_, "/metrics") => {
+                let format = requested_format(request.headers());
+                metrics_page(format, self.0.counters.render_standby(format))
+            }
             (_, path) => self
                 .health(path)
                 .unwrap_or_else(|| StatusCode::NOT_FOUND.into_response()),

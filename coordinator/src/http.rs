@@ -18,7 +18,7 @@ use vigilmon_api::api::access::health::HealthAccess;
 use vigilmon_api::api::access::oidc::OidcAccess;
 use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_common::public_url::BasePath;
-use vigilmon_engine::metrics::metrics_page;
+use vigilmon_engine::metrics::{metrics_page, requested_format};
 use vigilmon_web::response::alive;
 use vigilmon_web::{demo_page, hosts, pages, status};
 
@@ -186,8 +186,9 @@ async fn metrics(
 }
 
 async fn metrics_text(State(health): State<Health>, headers: HeaderMap) -> Response {
-    match health.access.render_metrics().await {
-        Ok(text) => metrics_page(&headers, text),
+    let format = requested_format(&headers);
+    match health.access.render_metrics(format).await {
+        Ok(text) => metrics_page(format, text),
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
     }
 }

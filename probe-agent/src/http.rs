@@ -17,7 +17,7 @@ use http_body_util::Empty;
 use hyper_util::rt::TokioIo;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use vigilmon_model::exposition::Format;
+use vigilmon_runtime::exposition::Format;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use crate::Agent;
@@ -73,7 +73,7 @@ async fn metrics(State(state): State<AppState>, request: HeaderMap) -> impl Into
     let accept = request.get_all(ACCEPT).iter();
     let format = Format::negotiate(accept.filter_map(|value| value.to_str().ok()));
     let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "accept")];
-    (headers, format.convert(state.metrics.render()))
+    (headers, state.metrics.render(format))
 }
 
 /// Queries the liveness endpoint of the agent at `listen`.

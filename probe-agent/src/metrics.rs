@@ -1,13 +1,13 @@
 //! The agent's Prometheus metrics. All labels have bounded cardinality.
 
 use prometheus_client::encoding::EncodeLabelSet;
-use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 use vigilmon_model::outcome::OutcomeKind;
+use vigilmon_runtime::exposition::Format;
 
 /// Labels of `vigilmon_agent_checks_total`.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
@@ -87,13 +87,10 @@ impl Metrics {
         self.checks.get_or_create(&OutcomeLabel { outcome }).inc();
     }
 
-    /// Renders the metrics in the OpenMetrics text format.
+    /// Encodes the metrics.
     #[must_use]
-    pub fn render(&self) -> String {
-        let mut text = String::new();
-        // Writing to a string does not fail.
-        let _ = encode(&mut text, &self.registry);
-        text
+    pub fn render(&self, format: Format) -> String {
+        format.encode(&self.registry)
     }
 }
 
@@ -103,7 +100,7 @@ mod tests {
 
     #[test]
     fn every_outcome_is_exported_before_the_first_check() {
-        let text = Metrics::new("eu").render();
+        let text = Metrics::new("eu").render(Format::OpenMetrics);
         for outcome in ["up", "degraded", "down", "inconclusive"] {
             let sample = format!("vigilmon_agent_checks_total{{outcome=\"{outcome}\"}} 0\n");
             assert!(text.contains(&sample), "{text}");

@@ -2,7 +2,6 @@
 
 pub mod csv;
 pub mod difference;
-pub mod exposition;
 pub mod form_data;
 pub mod percent;
 pub mod phrase;

@@ -15,8 +15,8 @@ mod settings;
 
 pub use formats::sql_dump;
 pub use formats::{
-    csv, difference, exposition, form_data, percent, phrase, plural, redact, scalar, shell, text,
-    time_input, zones,
+    csv, difference, form_data, percent, phrase, plural, redact, scalar, shell, text, time_input,
+    zones,
 };
 pub use network::revocation;
 pub use network::{

@@ -1,11 +1,12 @@
 //! Process infrastructure for Vigilmon's daemons: clock, randomness, settings, signals, tasks,
-//! logging and TLS files. These are kept out of `common`, each in a small module, so that tests can
+//! logging, metrics and TLS files. These are kept out of `common`, each in a small module, so that tests can
 //! replace them.
 
 pub mod capacity;
 pub mod clock;
 pub mod descriptors;
 pub mod environment;
+pub mod exposition;
 pub mod fault;
 pub mod files;
 pub mod networks;

@@ -9,7 +9,6 @@ use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CONTENT_TYPE, VARY};
 use axum::response::{IntoResponse, Response};
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::text::encode;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -17,9 +16,9 @@ use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
-use vigilmon_common::exposition::Format;
 use vigilmon_common::status_page::subscriber::DropReason;
 use vigilmon_runtime::clock::Stopwatch;
+use vigilmon_runtime::exposition::Format;
 use vigilmon_store::DeliveryResult;
 
 mod heartbeats;
@@ -318,17 +317,17 @@ impl Metrics {
         self.commit.observe(duration.as_secs_f64());
     }
 
-    /// Encodes the metrics as OpenMetrics.
+    /// Encodes the metrics.
     #[must_use]
-    pub fn render(&self) -> String {
-        render(&self.registry)
+    pub fn render(&self, format: Format) -> String {
+        format.encode(&self.registry)
     }
 }
 
 impl HttpMetrics {
     /// Encodes the metrics of a standby coordinator.
-    pub fn render_standby(&self) -> String {
-        render(&process_registry(self, false))
+    pub fn render_standby(&self, format: Format) -> String {
+        format.encode(&process_registry(self, false))
     }
 }
 
@@ -346,18 +345,14 @@ fn process_registry(http: &HttpMetrics, is_leader: bool) -> Registry {
     registry
 }
 
-/// Responds with the metrics in the format that the request headers select.
-pub fn metrics_page(request: &HeaderMap, open_metrics: String) -> Response {
+/// The format that the request headers select.
+pub fn requested_format(request: &HeaderMap) -> Format {
     let accept = request.get_all(ACCEPT).iter();
-    let format = Format::negotiate(accept.filter_map(|value| value.to_str().ok()));
-    let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "accept")];
-    (headers, format.convert(open_metrics)).into_response()
+    Format::negotiate(accept.filter_map(|value| value.to_str().ok()))
 }
 
-/// Encodes a registry as OpenMetrics.
-pub fn render(registry: &Registry) -> String {
-    let mut text = String::new();
-    // Writing to a string does not fail.
-    let _ = encode(&mut text, registry);
-    text
+/// Responds with metrics that are encoded in this format.
+pub fn metrics_page(format: Format, text: String) -> Response {
+    let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "accept")];
+    (headers, text).into_response()
 }

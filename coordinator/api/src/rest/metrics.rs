@@ -9,9 +9,10 @@ use prometheus_client::registry::Registry;
 use prost::Message as _;
 use vigilmon_common::name::has_labels;
 use vigilmon_common::objective::Objective;
-use vigilmon_engine::metrics::{metrics_page, render};
+use vigilmon_engine::metrics::{metrics_page, requested_format};
 use vigilmon_proto::json::Selection;
 use vigilmon_proto::v1;
+use vigilmon_runtime::exposition::Format;
 
 use super::error::Failure;
 use super::request::EncodedRequest;
@@ -90,11 +91,12 @@ pub(super) async fn respond(
             .for_each(|it| series.add_heartbeat(it));
         next = Some(page.next_page_token).filter(|token| !token.is_empty());
     }
-    Ok(metrics_page(headers, encode(series)))
+    let format = requested_format(headers);
+    Ok(metrics_page(format, encode(series, format)))
 }
 
-fn encode(series: Series) -> String {
+fn encode(series: Series, format: Format) -> String {
     let mut registry = Registry::default();
     registry.register_collector(Box::new(series));
-    render(&registry)
+    format.encode(&registry)
 }

@@ -176,6 +176,7 @@ mod tests {
     use vigilmon_common::heartbeat::Signal;
     use vigilmon_common::name::Region;
     use vigilmon_common::uptime::Span;
+    use vigilmon_runtime::exposition::Format;
     use vigilmon_store::{DataDir, DeliveryResult};
 
     use super::*;
@@ -257,7 +258,7 @@ mod tests {
             metrics.count_notification(name.to_owned(), DeliveryResult::Sent);
         }
         run_periodic_tasks().await;
-        let text = metrics.render();
+        let text = metrics.render(Format::OpenMetrics);
         assert!(text.contains("{region=\"kept\",outcome=\"up\"} 1\n"));
         assert!(text.contains("{channel=\"kept\",result=\"sent\"} 1\n"));
         assert!(!text.contains("\"removed\""), "{text}");

@@ -11,6 +11,7 @@ use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::incident::Scope;
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::outcome::OutcomeKind;
+use vigilmon_runtime::exposition::Format;
 use vigilmon_store::DeliveryResult;
 
 use super::{
@@ -53,15 +54,15 @@ pub(super) struct Exported {
 }
 
 impl Metrics {
-    /// Updates the series from `snapshot` and encodes them as OpenMetrics.
-    pub(crate) fn render_snapshot(&self, snapshot: &Snapshot) -> String {
+    /// Updates the series from `snapshot` and encodes them.
+    pub(crate) fn render_snapshot(&self, snapshot: &Snapshot, format: Format) -> String {
         // Held until the end, so that a concurrent scrape cannot see a partial update.
         let mut exported = self.exported();
         self.set_totals(snapshot);
         self.merge_other_regions(&mut exported.regions, &snapshot.other_regions);
         self.export_regions(&mut exported.regions, &snapshot.regions);
         self.export_channels(&mut exported.channels, &snapshot.channels);
-        self.render()
+        self.render(format)
     }
 
     /// Drops the series of all other regions and channels, as a scrape would.
@@ -208,7 +209,7 @@ mod tests {
 
     #[test]
     fn every_series_starts_at_zero() {
-        let text = Metrics::new().render_snapshot(&with("eu", "team"));
+        let text = Metrics::new().render_snapshot(&with("eu", "team"), Format::OpenMetrics);
         for (name, series) in [
             ("monitors", 5),
             ("heartbeats", 5),
@@ -227,14 +228,14 @@ mod tests {
     #[test]
     fn a_scrape_keeps_counts_and_drops_removed_regions_and_channels() {
         let metrics = Metrics::new();
-        metrics.render_snapshot(&with("removed", "removed"));
+        metrics.render_snapshot(&with("removed", "removed"), Format::OpenMetrics);
         for name in ["kept", "never-scraped"] {
             metrics.count_results(name, "up", 2);
             metrics.count_notification(name.to_owned(), DeliveryResult::Sent);
         }
         metrics.set_outbox_pending(vec![("kept".to_owned(), 3), ("renamed".to_owned(), 1)]);
 
-        let text = metrics.render_snapshot(&with("kept", "kept"));
+        let text = metrics.render_snapshot(&with("kept", "kept"), Format::OpenMetrics);
         for sample in [
             "vigilmon_results_total{region=\"kept\",outcome=\"up\"} 2\n",
             "vigilmon_notifications_total{channel=\"kept\",result=\"sent\"} 1\n",
@@ -257,7 +258,7 @@ mod tests {
         for total in [5, 10] {
             metrics.count_results("lab", "up", 2);
             metrics.count_results("office", "up", 3);
-            let text = metrics.render_snapshot(&snapshot);
+            let text = metrics.render_snapshot(&snapshot, Format::OpenMetrics);
             let sample =
                 format!("vigilmon_results_total{{region=\"(other)\",outcome=\"up\"}} {total}\n");
             assert!(text.contains(&sample), "{text}");
@@ -272,7 +273,7 @@ mod tests {
     fn the_batch_age_is_zero_only_while_no_batch_is_in_progress() {
         let metrics = Metrics::new();
         let is_idle = || {
-            let text = metrics.render_snapshot(&Snapshot::default());
+            let text = metrics.render_snapshot(&Snapshot::default(), Format::OpenMetrics);
             text.contains("vigilmon_engine_batch_age_seconds 0.0\n")
         };
         let (first, second) = (metrics.start_batch(), metrics.start_batch());
@@ -287,7 +288,7 @@ mod tests {
         let metrics = Metrics::new();
         metrics.set_outbox_pending(vec![("team".to_owned(), 3)]);
         metrics.set_outbox_pending(Vec::new());
-        let text = metrics.render_snapshot(&with("eu", "team"));
+        let text = metrics.render_snapshot(&with("eu", "team"), Format::OpenMetrics);
         assert!(text.contains("vigilmon_outbox_pending{channel=\"team\"} 0\n"));
     }
 }

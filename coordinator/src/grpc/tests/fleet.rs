@@ -11,6 +11,7 @@ use vigilmon_engine::engine::{Actor, ConnectingAgent, SESSION_QUEUE};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
+use vigilmon_runtime::exposition::Format;
 
 use super::fixture::Fixture;
 use crate::fast_clock::FastClock;
@@ -149,7 +150,11 @@ async fn reported_lateness_is_the_maximum_of_connected_agents() {
             .record_agent_status(agent.id, Some(health), None);
     }
     let shown = async || {
-        let text = fixture.engine.render_metrics().await.unwrap();
+        let text = fixture
+            .engine
+            .render_metrics(Format::OpenMetrics)
+            .await
+            .unwrap();
         let mut lines = text.lines();
         let line = lines.find_map(|line| line.strip_prefix("vigilmon_agent_lateness_seconds "));
         line.map(str::to_owned)

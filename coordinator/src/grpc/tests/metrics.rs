@@ -2,13 +2,18 @@
 
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
+use vigilmon_runtime::exposition::Format;
 
 use super::fixture::Fixture;
 
 /// The connected, lost and revoked agents of the region `eu`.
 async fn agents(fixture: &Fixture) -> [i64; 3] {
     assert!(fixture.engine.is_responsive().await);
-    let text = fixture.engine.render_metrics().await.unwrap();
+    let text = fixture
+        .engine
+        .render_metrics(Format::OpenMetrics)
+        .await
+        .unwrap();
     ["connected", "lost", "revoked"].map(|state| {
         let series = format!("vigilmon_region_agents{{region=\"eu\",state=\"{state}\"}} ");
         let value = text.lines().find_map(|line| line.strip_prefix(&series));

@@ -5,6 +5,7 @@ use vigilmon_common::status_page::subscriber::{
 };
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 use vigilmon_engine::engine::Actor;
+use vigilmon_runtime::exposition::Format;
 
 use crate::http::testkit::{Fixture, TestResponse};
 
@@ -126,7 +127,7 @@ async fn the_response_is_the_same_for_every_well_formed_address() {
         assert_eq!((other.status, &other.body), (first.status, &first.body));
     }
     assert_eq!(subscribers(&fixture, &page).len(), CONFIRMATIONS_PER_HOUR);
-    let metrics = fixture.engine.metrics().render();
+    let metrics = fixture.engine.metrics().render(Format::OpenMetrics);
     for reason in ["address_limit", "already_confirmed", "page_limit"] {
         let line = format!("vigilmon_subscriptions_dropped_total{{reason=\"{reason}\"}} 1\n");
         assert!(metrics.contains(&line), "{line}");

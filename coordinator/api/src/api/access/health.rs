@@ -1,6 +1,7 @@
 //! Access for health checks and the metrics endpoint.
 
 use vigilmon_engine::engine::CommandError;
+use vigilmon_runtime::exposition::Format;
 
 access! {
     /// Reads the state of the stores and the coordinator's own metrics.
@@ -9,7 +10,7 @@ access! {
 
 impl HealthAccess {
     delegate! {
-        pub async fn render_metrics() -> Result<String, CommandError>;
+        pub async fn render_metrics(format: Format) -> Result<String, CommandError>;
     }
 
     pub fn store_failure(&self) -> Option<String> {

@@ -226,6 +226,7 @@ mod tests {
 
     use prost_types::Timestamp;
     use vigilmon_proto::convert::duration;
+    use vigilmon_runtime::exposition::Format;
 
     use super::super::encode;
     use super::*;
@@ -269,7 +270,7 @@ mod tests {
 
     #[test]
     fn paused_monitors_and_regions_without_a_vote_have_no_measurements() {
-        let text = encode(Series {
+        let series = Series {
             project: "p".to_owned(),
             monitors: vec![
                 monitor("web", v1::MonitorStatus::Up),
@@ -280,7 +281,8 @@ mod tests {
                 heartbeat("off", v1::HeartbeatStatus::Paused),
             ],
             ..Series::default()
-        });
+        };
+        let text = encode(series, Format::OpenMetrics);
         let samples = text.lines().filter(|line| !line.starts_with('#'));
         let (other_statuses, samples): (Vec<_>, Vec<_>) =
             samples.partition(|line| line.contains("status=") && line.ends_with(" 0"));
@@ -303,11 +305,12 @@ mod tests {
 
     #[test]
     fn label_values_are_escaped() {
-        let text = encode(Series {
+        let series = Series {
             project: "p".to_owned(),
             monitors: vec![monitor("a\"b\\c\n東京", v1::MonitorStatus::Up)],
             ..Series::default()
-        });
+        };
+        let text = encode(series, Format::OpenMetrics);
         assert!(text.contains(r#"monitor="a\"b\\c\n東京","#), "{text}");
     }
 }

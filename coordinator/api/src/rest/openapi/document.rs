@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
-use vigilmon_common::exposition::Format;
 use vigilmon_proto::json::{Direction, Field, Message, Schemas};
+use vigilmon_runtime::exposition::Format;
 
 use super::collections::{COLLECTIONS, Collection};
 use super::{errors, examples, hosted};

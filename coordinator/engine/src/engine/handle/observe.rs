@@ -11,6 +11,7 @@ use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
 use vigilmon_common::project::ProjectName;
 use vigilmon_common::session::messages::CloseReason;
+use vigilmon_runtime::exposition::Format;
 use vigilmon_store::PendingId;
 
 use super::Handle;
@@ -78,9 +79,9 @@ impl Handle {
         self.context.store_epoch
     }
 
-    /// The metrics as OpenMetrics text. This never waits for an owner, so that scrapes succeed while
+    /// The encoded metrics. This never waits for an owner, so that scrapes succeed while
     /// commits are slow. Totals cover all projects, but only this project's names appear.
-    pub async fn render_metrics(&self) -> Result<String, CommandError> {
+    pub async fn render_metrics(&self, format: Format) -> Result<String, CommandError> {
         if self.owners.iter().any(|owner| owner.is_closed()) {
             return Err(CommandError::stopping());
         }
@@ -116,7 +117,7 @@ impl Handle {
             }
         }
         self.add_directory_to(&mut snapshot);
-        Ok(self.context.metrics.render_snapshot(&snapshot))
+        Ok(self.context.metrics.render_snapshot(&snapshot, format))
     }
 
     fn add_directory_to(&self, snapshot: &mut Snapshot) {

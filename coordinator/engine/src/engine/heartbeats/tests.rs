@@ -16,6 +16,7 @@ use std::time::Duration;
 use vigilmon_common::heartbeat::{HeartbeatStatus, Signal};
 use vigilmon_common::incident::Resolution;
 use vigilmon_common::outcome::ReasonCode;
+use vigilmon_runtime::exposition::Format;
 
 use super::PingRejection;
 use crate::engine::testkit::{Fixture, every, secs};
@@ -65,7 +66,11 @@ async fn a_missed_ping_opens_one_incident_and_notifies_each_channel_once() {
         fixture.notifications()[2..],
         ["incident.resolved", "incident.resolved"]
     );
-    let metrics = fixture.engine.render_metrics().await.unwrap();
+    let metrics = fixture
+        .engine
+        .render_metrics(Format::OpenMetrics)
+        .await
+        .unwrap();
     assert!(
         metrics.contains("vigilmon_heartbeats{status=\"up\"} 1"),
         "{metrics}"

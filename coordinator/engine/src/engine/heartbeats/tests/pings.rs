@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use vigilmon_common::heartbeat::{BODIES_KEPT, RUNS_MAX, STORED_A_SECOND, Signal, View};
 use vigilmon_common::id::MonitorId;
+use vigilmon_runtime::exposition::Format;
 use vigilmon_store::DataDir;
 
 use super::*;
@@ -116,7 +117,11 @@ async fn the_bodies_of_the_last_ten_pings_are_kept_over_a_restart() {
 async fn the_oldest_body_is_evicted_and_counted_at_the_size_limit_even_after_a_crash() {
     let body = async |fixture: &Fixture, job, n| fixture.engine.ping_body(job, n).await.unwrap();
     let dropped = async |fixture: &Fixture| {
-        let metrics = fixture.engine.render_metrics().await.unwrap();
+        let metrics = fixture
+            .engine
+            .render_metrics(Format::OpenMetrics)
+            .await
+            .unwrap();
         let name = "vigilmon_heartbeat_bodies_dropped_total ";
         let line = metrics.lines().find_map(|line| line.strip_prefix(name));
         line.unwrap().to_owned()

@@ -1,7 +1,7 @@
-//! Content negotiation for `/metrics`.
-//!
-//! Both daemons render OpenMetrics. This module converts it for clients that do not request that
-//! format. It is not a general converter: Vigilmon exports no exemplars, timestamps or `_created` series.
+//! Content negotiation and encoding for `/metrics`.
+
+use prometheus_client::encoding::{prometheus_text, text};
+use prometheus_client::registry::Registry;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Format {
@@ -44,42 +44,17 @@ impl Format {
         }
     }
 
-    /// Converts OpenMetrics text to this format. Samples are identical in both.
+    /// Encodes all metrics of a registry in this format.
     #[must_use]
-    pub fn convert(self, open_metrics: String) -> String {
-        match self {
-            Self::Prometheus => to_prometheus(&open_metrics),
-            Self::OpenMetrics => open_metrics,
-        }
+    pub fn encode(self, registry: &Registry) -> String {
+        let mut page = String::new();
+        // Writing to a string does not fail.
+        let _ = match self {
+            Self::Prometheus => prometheus_text::encode(&mut page, registry),
+            Self::OpenMetrics => text::encode(&mut page, registry),
+        };
+        page
     }
-}
-
-/// In format 0.0.4, a family's name includes the suffix of its samples, and there is no `info` type.
-fn to_prometheus(open_metrics: &str) -> String {
-    let mut text = String::with_capacity(open_metrics.len());
-    // The encoder writes a family's HELP line before its TYPE line, which determines the suffix.
-    let mut help = None;
-    for line in open_metrics.lines() {
-        let metadata = |prefix| line.strip_prefix(prefix)?.split_once(' ');
-        if let Some((_, description)) = metadata("# HELP ") {
-            help = Some(description);
-        } else if let Some((name, kind)) = metadata("# TYPE ") {
-            let (suffix, kind) = match kind {
-                "counter" => ("_total", kind),
-                "info" => ("_info", "gauge"),
-                "unknown" => ("", "untyped"),
-                _ => ("", kind),
-            };
-            if let Some(help) = help.take() {
-                text.push_str(&format!("# HELP {name}{suffix} {help}\n"));
-            }
-            text.push_str(&format!("# TYPE {name}{suffix} {kind}\n"));
-        } else if !line.starts_with('#') {
-            text.push_str(line);
-            text.push('\n');
-        }
-    }
-    text
 }
 
 #[cfg(test)]
@@ -108,24 +83,5 @@ mod tests {
         assert_eq!(Format::negotiate([]), Format::Prometheus);
         let repeated = ["text/plain;q=0.1", "application/openmetrics-text"];
         assert_eq!(Format::negotiate(repeated), Format::OpenMetrics);
-    }
-
-    #[test]
-    fn conversion_renames_families_and_keeps_samples() {
-        let open_metrics = "\
-            # HELP build Build information.\n# TYPE build info\nbuild_info{version=\"1\"} 1\n\
-            # HELP pings Pings.\n# TYPE pings counter\npings_total 2\n\
-            # HELP wait_seconds Wait.\n# TYPE wait_seconds histogram\n# UNIT wait_seconds seconds\n\
-            wait_seconds_bucket{le=\"+Inf\"} 3\n# EOF\n";
-        let prometheus = "\
-            # HELP build_info Build information.\n# TYPE build_info gauge\nbuild_info{version=\"1\"} 1\n\
-            # HELP pings_total Pings.\n# TYPE pings_total counter\npings_total 2\n\
-            # HELP wait_seconds Wait.\n# TYPE wait_seconds histogram\n\
-            wait_seconds_bucket{le=\"+Inf\"} 3\n";
-        assert_eq!(Format::Prometheus.convert(open_metrics.into()), prometheus);
-        assert_eq!(
-            Format::OpenMetrics.convert(open_metrics.into()),
-            open_metrics
-        );
     }
 }
