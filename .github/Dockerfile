@@ -1,7 +1,7 @@
 # The Debian 12 environment of the workflows. `tests/run --install` installs all other dependencies.
 ARG RUST_VERSION
 FROM rust:${RUST_VERSION}-bookworm
-COPY --from=mambaorg/micromamba:2.8.1 /bin/micromamba /usr/local/bin/
+COPY --from=mambaorg/micromamba:2.9.0 /bin/micromamba /usr/local/bin/
 # The checkout belongs to the runner's user.
 RUN rustup component add clippy rustfmt && git config --system safe.directory /src
 WORKDIR /src

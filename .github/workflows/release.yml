@@ -23,7 +23,7 @@ jobs:
     outputs:
       version: ${{ steps.check.outputs.version }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Compare the tag with Cargo.toml and CHANGELOG.md
@@ -56,7 +56,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Build the tarball, the packages and the images
@@ -92,7 +92,7 @@ jobs:
             docker cp "$container:/usr/local/bin/." "$RUNNER_TEMP/images"
           done
           deploy/smoke-test "$RUNNER_TEMP/images"
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.arch }}
           path: target/deploy/vigilmon*
@@ -110,10 +110,10 @@ jobs:
     env:
       VERSION: ${{ needs.version.outputs.version }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           path: target/deploy
           merge-multiple: true
