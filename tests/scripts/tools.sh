@@ -3,9 +3,9 @@
 
 # Each entry is PROGRAM=PACKAGE, or one word if the program and its Debian package have the same name.
 declare -A system_tools=(
-    [lint]='shellcheck python3-venv node=nodejs'
+    [lint]='shellcheck python3-venv'
     [unit]='postgresql openssl'
-    [e2e]='postgresql python3-venv node=nodejs pgbouncer redis-server nginx=nginx-light dnsmasq=dnsmasq-base
+    [e2e]='postgresql python3-venv pgbouncer redis-server nginx=nginx-light dnsmasq=dnsmasq-base
         prometheus-alertmanager prometheus-blackbox-exporter nft=nftables tinyproxy=tinyproxy-bin microsocks
         mariadbd=mariadb-server-core mariadb=mariadb-client-core mariadb-dump=mariadb-client
         imap=dovecot-imapd pop3=dovecot-pop3d mosquitto
@@ -14,7 +14,7 @@ declare -A system_tools=(
         WebKitWebDriver=webkit2gtk-driver Xvfb=xvfb pgrep=procps'
     [deploy]='postgresql aardvark-dns strip=binutils buildah busybox update-ca-certificates=ca-certificates curl
         dh=debhelper ip=iproute2 iptables lintian mmdebstrap netavark podman pgrep=procps prometheus runc shellcheck
-        systemd-nspawn=systemd-container chromium node=nodejs check_disk=monitoring-plugins-basic nginx=nginx-light'
+        systemd-nspawn=systemd-container chromium check_disk=monitoring-plugins-basic nginx=nginx-light'
     [cross]='qemu-aarch64=qemu-user aarch64-linux-gnu-gcc=gcc-aarch64-linux-gnu libc6-dev-arm64-cross busybox ip=iproute2 jq'
     [bench]='postgresql python3-venv wrk nginx=nginx-light prometheus-blackbox-exporter ip=iproute2'
 )
@@ -53,7 +53,10 @@ To install them with apt, without starting or enabling their services, run:
 # require_for PART...
 require_for() {
     local part tools=
-    for part; do tools+=" ${system_tools[$part]-}"; done
+    for part; do
+        tools+=" ${system_tools[$part]-}"
+        [[ ! $part =~ ^(lint|e2e|deploy)$ ]] || require_node
+    done
     # shellcheck disable=SC2086  # a list of words
     require $tools
 }
@@ -103,24 +106,19 @@ install_python() {
     printf '%s\n' "$wanted" >"$python/wanted"
 }
 
-# The OIDC provider needs Node.js 20.18 or newer, which added URL.parse. Debian 12 has version 18.
+# Debian 12 has only Node.js 18, so --install does not provide it.
+require_node() {
+    is_installed npm || fail 'npm is not in PATH; install Node.js 26'
+}
+
 install_node_packages() {
-    local wanted PATH=$node/runtime/bin:$PATH
+    local wanted
     wanted=$(<tests/package-lock.json)
-    [[ -x $node/node && -f $node/wanted && $(<"$node/wanted") == "$wanted" ]] && return 0
+    [[ -f $node/wanted && $(<"$node/wanted") == "$wanted" ]] && return 0
     rm -rf "$node"
     mkdir -p "$node"
-    if node -e 'process.exit(URL.parse ? 0 : 1)'; then
-        require npm
-    elif command -v micromamba >/dev/null; then
-        micromamba create -q -y -p "$node/runtime" --override-channels -c conda-forge nodejs=22
-        hash -r
-    else
-        fail "Node.js $(node --version) is too old; install version 20.18 or newer, or micromamba"
-    fi
     cp tests/package.json tests/package-lock.json "$node"
-    (cd "$node" && npm ci --ignore-scripts --no-audit --no-fund)
-    ln -s "$(command -v node)" "$node/node"
+    (cd "$node" && npm ci --engine-strict --ignore-scripts --no-audit --no-fund)
     printf '%s\n' "$wanted" >"$node/wanted"
 }
 

@@ -139,7 +139,7 @@ pub fn python_file(path: &str) -> PathBuf {
     existing(version.join("site-packages").join(path))
 }
 
-/// The directory with the npm packages, and with a link `node` to the Node.js that runs them.
+/// The directory with the npm packages.
 #[must_use]
 pub fn node_packages() -> PathBuf {
     deny_in_quick_test("Node.js");

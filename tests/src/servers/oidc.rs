@@ -97,7 +97,7 @@ impl Provider {
             "email_in_id_token": dialect == Dialect::IdToken,
         });
         let directory = TempDir::with_prefix("vigilmon-oidc-").expect("a directory can be created");
-        let mut process = Plan::new(programs::node_packages().join("node"))
+        let mut process = Plan::new(programs::system("node"))
             .args([programs::tests().join("apps/oidc/provider.mjs")])
             .args([settings.to_string()])
             .directory(programs::node_packages())

@@ -25,7 +25,7 @@ fn documented(language: &str, text: &str) -> String {
 #[test]
 fn the_script_recipes_work_with_the_documented_drop_in() {
     let packages = programs::node_packages();
-    let node = packages.join("node").canonicalize().unwrap();
+    let node = programs::system("node").canonicalize().unwrap();
     let machine = Machine::boot_with(&[
         (Path::new("/usr"), "/srv/usr"),
         (Path::new("/etc/chromium.d"), "/srv/chromium.d"),

@@ -73,7 +73,7 @@ fn the_browser_recipe_signs_in_and_leaves_no_process() {
         scripts.path().join("node_modules"),
     )
     .unwrap();
-    let path = format!("{}:{}", node.display(), std::env::var("PATH").unwrap());
+    let path = std::env::var("PATH").unwrap();
     let options = Options::new().args(&["--scripts", scripts.path().to_str().unwrap()]);
     let up = Up::start(&options.env("PATH", &path));
     let _ = Visitor::set_up(&up, "probe@example.com");
