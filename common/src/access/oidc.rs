@@ -48,7 +48,7 @@ impl Issuer {
             return Err(InvalidIssuer::ExtraParts);
         }
         let text = url.as_str().trim_end_matches('/');
-        let text = text.strip_suffix(DISCOVERY_PATH).unwrap_or(text);
+        let text = text.trim_suffix(DISCOVERY_PATH);
         Ok(Self(text.trim_end_matches('/').to_owned()))
     }
 

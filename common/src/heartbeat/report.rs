@@ -208,7 +208,7 @@ impl Report {
         let mut report = Self::default();
         for (name, value) in form_urlencoded::parse(query.as_bytes()) {
             // A URL copied from HTML source has `&amp;` between its parameters.
-            let name = name.strip_prefix("amp;").unwrap_or(&name);
+            let name = name.trim_prefix("amp;");
             report.read_parameter(name, &value, false);
         }
         report

@@ -43,7 +43,7 @@ impl Target {
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
-        let text = text.strip_suffix('%').unwrap_or(text).trim_end();
+        let text = text.trim_suffix('%').trim_end();
         let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
         let fraction = fraction.trim_end_matches('0');
         let is_number = !whole.is_empty() && is_digits(whole) && is_digits(fraction);
@@ -281,7 +281,7 @@ pub fn check_channel_type(kind: &ChannelKind) -> Result<(), Problems> {
 /// Parses `08:00`, `8:00` or `08:00:00`.
 fn time_of_day(text: &str) -> Option<civil::Time> {
     let (hour, rest) = text.split_once(':')?;
-    let minute = rest.strip_suffix(":00").unwrap_or(rest);
+    let minute = rest.trim_suffix(":00");
     if hour.len() > 2 || minute.len() != 2 || !is_digits(hour) || !is_digits(minute) {
         return None;
     }

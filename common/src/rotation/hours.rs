@@ -105,7 +105,7 @@ impl fmt::Display for Hours {
 /// Parses `9:00`, `09:00` or `09:00:00`, up to `24:00`.
 fn minutes(text: &str) -> Option<i16> {
     let (hour, rest) = text.split_once(':')?;
-    let minute = digits(rest.strip_suffix(":00").unwrap_or(rest), 2, 2)?;
+    let minute = digits(rest.trim_suffix(":00"), 2, 2)?;
     let total = digits(hour, 1, 2)? * 60 + minute;
     (minute < 60 && total <= DAY_MINUTES).then_some(total)
 }

@@ -99,7 +99,7 @@ impl Accent {
     /// The color is malformed.
     pub fn parse(text: &str) -> Result<Self, InvalidAccent> {
         let text = text.trim();
-        let digits = text.strip_prefix('#').unwrap_or(text);
+        let digits = text.trim_prefix('#');
         let digits: Option<Vec<u8>> = digits
             .chars()
             .map(|c| u8::try_from(c.to_digit(16)?).ok())

@@ -92,7 +92,7 @@ impl Column {
         let mut durations = TITLES.iter().filter(|(it, _)| it.is_duration());
         durations.find_map(|(column, titles)| {
             let unit = titles.split(' ').find_map(|it| title.strip_prefix(it))?;
-            let unit = lookup(&UNITS, unit.strip_prefix("in").unwrap_or(unit))?;
+            let unit = lookup(&UNITS, unit.trim_prefix("in"))?;
             Some((*column, Some(unit)))
         })
     }

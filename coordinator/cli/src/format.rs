@@ -256,9 +256,7 @@ pub(crate) fn status(value: i32) -> &'static str {
 
 /// Converts a protobuf enum name for display: `SCOPE_GLOBAL` → `global`.
 pub(crate) fn word(name: &str, prefix: &str) -> String {
-    name.strip_prefix(prefix)
-        .unwrap_or(name)
-        .to_ascii_lowercase()
+    name.trim_prefix(prefix).to_ascii_lowercase()
 }
 
 pub(crate) fn severity(value: i32) -> String {

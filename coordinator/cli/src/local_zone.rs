@@ -86,7 +86,7 @@ fn detect(variable: Option<&str>, root: &Path, now: Timestamp) -> Result<TimeZon
         let zone = from_file(&path, root, now);
         return zone.ok_or_else(|| "/etc/localtime is not a valid time zone file".to_owned());
     };
-    let text = variable.strip_prefix(':').unwrap_or(variable);
+    let text = variable.trim_prefix(':');
     if text.is_empty() {
         return Ok(TimeZone::UTC);
     }

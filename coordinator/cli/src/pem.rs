@@ -29,7 +29,7 @@ pub(crate) fn read(input: &str, directory: &Path) -> Result<String, String> {
             )),
         };
     }
-    let path = directory.join(input.strip_prefix('@').unwrap_or(input));
+    let path = directory.join(input.trim_prefix('@'));
     let shown = path.display();
     // Read once: it may be a pipe.
     let mut bytes = Vec::new();

@@ -98,7 +98,7 @@ fn explain(
     backup: Option<&Path>,
 ) -> String {
     let old = unused_name(data);
-    let (file, newest) = match backup.map(|it| it.strip_prefix(data).unwrap_or(it)) {
+    let (file, newest) = match backup.map(|it| it.trim_prefix(data)) {
         Some(name) => (
             Path::new(&old).join(name).display().to_string(),
             format!("the newest backup is {}", name.display()),
@@ -225,7 +225,7 @@ fn reject_stray_entries(data: &DataDir) -> Result<(), DataDirError> {
         return Ok(());
     }
     let paths = strays.iter().map(|path| {
-        let relative = path.strip_prefix(data.path()).unwrap_or(path);
+        let relative = path.trim_prefix(data.path());
         relative.display().to_string()
     });
     let found = abbreviated_to(paths, STRAYS_SHOWN);

@@ -82,7 +82,7 @@ impl TokenFile {
                 false => Err(missing("an API token", API_PREFIX)),
             };
         }
-        let stem = name.strip_suffix(SUFFIX).unwrap_or(name);
+        let stem = name.trim_suffix(SUFFIX);
         let region = Region::parse(stem).map_err(|error| {
             let remedy = format!("rename the file to REGION.token ({error}), or remove it");
             problem(format!("`{stem}` is not a valid region name"), &remedy)

@@ -102,7 +102,7 @@ pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
                     .expect("the textarea has a closing tag");
                 rest = after;
                 // Browsers ignore a newline directly after the opening tag.
-                let text = text.strip_prefix('\n').unwrap_or(text);
+                let text = text.trim_prefix('\n');
                 Some(unescape(text).replace("\r\n", "\n").replace('\n', "\r\n"))
             }
             Some("select") => {

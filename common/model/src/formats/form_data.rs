@@ -7,7 +7,7 @@ use url::form_urlencoded;
 #[must_use]
 pub fn value(body: &str, name: &str) -> Option<String> {
     if let Some((_, value)) = parts(body).find(|(field, _)| *field == name) {
-        return Some(value.strip_suffix("\r\n").unwrap_or(value).to_owned());
+        return Some(value.trim_suffix("\r\n").to_owned());
     }
     let mut pairs = form_urlencoded::parse(body.trim_end_matches(['\r', '\n']).as_bytes());
     let (_, value) = pairs.find(|(field, _)| field == name)?;

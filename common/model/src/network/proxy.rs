@@ -218,7 +218,7 @@ impl Bypass {
         if let Ok(network) = address.or_else(|_| text.parse()) {
             return Some(Self::Network(network));
         }
-        let name = text.strip_prefix("*.").unwrap_or(text).trim_matches('.');
+        let name = text.trim_prefix("*.").trim_matches('.');
         match Host::parse(name).ok()? {
             Host::Domain(name) => (!name.contains(['*', ','])).then_some(Self::Domain(name)),
             Host::Ipv4(ip) => Some(Self::Network(IpAddr::from(ip).into())),

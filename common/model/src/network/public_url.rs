@@ -128,8 +128,8 @@ impl BasePath {
         if path.len() > PATH_MAX {
             return Err(InvalidBasePath::Long);
         }
-        let path = path.strip_suffix('/').unwrap_or(path);
-        let parts = path.strip_prefix('/').unwrap_or(path);
+        let path = path.trim_suffix('/');
+        let parts = path.trim_prefix('/');
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._~".contains(c);
         if parts.split('/').any(str::is_empty) {
             return Err(InvalidBasePath::Slashes);
@@ -198,7 +198,7 @@ impl fmt::Display for BasePath {
 /// Whether this path is recognized as a route when it follows a base path.
 #[must_use]
 pub fn is_served(path: &str) -> bool {
-    let path = path.strip_prefix('/').unwrap_or(path);
+    let path = path.trim_prefix('/');
     let mut served = RESERVED_SEGMENTS.iter().chain(&UNRESERVED_SEGMENTS);
     path.is_empty() || served.any(|served| starts_with_segment(path, served))
 }

@@ -68,7 +68,7 @@ pub fn canonical(text: &str) -> Result<String, InvalidName> {
         Some(rest) => ("*.", rest.strip_prefix('.').ok_or(InvalidName::Wildcard)?),
         None => ("", text),
     };
-    let host = host.strip_suffix('.').unwrap_or(host);
+    let host = host.trim_suffix('.');
     let Ok(Host::Domain(host)) = Host::parse(host) else {
         return Err(InvalidName::Malformed);
     };

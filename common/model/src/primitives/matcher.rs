@@ -164,7 +164,7 @@ impl Matcher {
             operator,
             value,
         };
-        Ok((matcher, rest.strip_prefix(',').unwrap_or(rest)))
+        Ok((matcher, rest.trim_prefix(',')))
     }
 }
 

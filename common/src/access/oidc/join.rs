@@ -90,7 +90,7 @@ impl JoinRule {
 
 /// Normalizes a domain in the same way as the addresses that it is compared with.
 fn parse_domain(text: &str) -> Option<String> {
-    let text = text.strip_prefix('@').unwrap_or(text);
+    let text = text.trim_prefix('@');
     if text.contains(['*', '@']) {
         return None;
     }

@@ -112,7 +112,7 @@ pub(super) fn is_name(word: &str) -> bool {
     let begins = |name: &&str| {
         let start = word.get(..name.len());
         let rest = word.get(name.len()..).unwrap_or_default();
-        let rest = rest.strip_prefix(['L', 'l']).unwrap_or(rest);
+        let rest = rest.trim_prefix(['L', 'l']);
         start.is_some_and(|start| start.eq_ignore_ascii_case(name))
             && !rest.starts_with(|c: char| c.is_ascii_alphabetic())
     };

@@ -69,7 +69,7 @@ fn server_and_action(settings: &Settings) -> (String, String) {
         (action, _) => action.to_owned(),
     };
     let action = action.to_ascii_lowercase();
-    let action = action.strip_prefix("notify.").unwrap_or(&action);
+    let action = action.trim_prefix("notify.");
     (server, action.to_owned())
 }
 

@@ -94,7 +94,7 @@ fn incomplete(error: &axum::Error) -> Failure {
 
 /// Parses JSON. A byte order mark is ignored, and an empty body means `{}`.
 fn parse(bytes: &[u8], limit: usize, example: &str) -> Result<Value, Failure> {
-    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+    let bytes = bytes.trim_prefix("\u{feff}".as_bytes());
     if bytes.trim_ascii().is_empty() {
         return Ok(Value::Object(Map::new()));
     }

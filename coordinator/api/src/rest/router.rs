@@ -14,8 +14,8 @@ pub(super) fn find(
     method: &Method,
     path: &str,
 ) -> Result<(&'static Operation, Vec<String>), Failure> {
-    let path = path.strip_prefix(PREFIX).unwrap_or(path);
-    let path = path.strip_suffix('/').unwrap_or(path);
+    let path = path.trim_prefix(PREFIX);
+    let path = path.trim_suffix('/');
     let verb = match *method {
         Method::HEAD => "GET",
         _ => method.as_str(),

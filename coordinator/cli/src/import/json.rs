@@ -38,7 +38,7 @@ pub(crate) fn path(steps: &[Step]) -> String {
 
 /// Parses a path of keys and indexes, such as `a.b-c[0].d`. An empty path is the root.
 pub(crate) fn steps(dotted: &str) -> Option<Vec<Step>> {
-    let dotted = dotted.strip_prefix('.').unwrap_or(dotted);
+    let dotted = dotted.trim_prefix('.');
     let mut steps = Vec::new();
     for segment in dotted.split('.').filter(|_| !dotted.is_empty()) {
         let (key, mut rest) = segment.split_at(segment.find('[').unwrap_or(segment.len()));

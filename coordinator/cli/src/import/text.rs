@@ -39,7 +39,7 @@ impl Text {
                 }
                 None => {
                     parsed.push_literal("$");
-                    after.strip_prefix('$').unwrap_or(after)
+                    after.trim_prefix('$')
                 }
             };
         }
@@ -127,7 +127,7 @@ fn leading_variable(text: &str) -> Option<(Part, &str)> {
         Some(braced) => {
             let (name, rest) = braced.split_at(braced.find(|c| !is_name(c))?);
             // Flux and shells accept `:-`, `:=`, `-` and `=`.
-            let operator = rest.strip_prefix(':').unwrap_or(rest);
+            let operator = rest.trim_prefix(':');
             match operator.strip_prefix(['-', '=']) {
                 Some(rest) => {
                     let (default, rest) = split_at_closing_brace(rest)?;

@@ -89,7 +89,7 @@ async fn serve(
                 while let Ok(Some(line)) = lines.next_line().await
                     && line != "."
                 {
-                    mail.data.push_str(line.strip_prefix('.').unwrap_or(&line));
+                    mail.data.push_str(line.trim_prefix('.'));
                     mail.data.push('\n');
                 }
                 received.lock().unwrap().push(std::mem::take(&mut mail));

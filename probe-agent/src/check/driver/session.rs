@@ -181,7 +181,7 @@ impl<'a> Session<'a> {
                 .position(|&byte| byte == b'\n')
             {
                 let line = &self.buffer[..searched + at];
-                let line = line.strip_suffix(b"\r").unwrap_or(line).to_vec();
+                let line = line.trim_suffix(b"\r").to_vec();
                 self.consume(searched + at + 1);
                 return Ok(line);
             }

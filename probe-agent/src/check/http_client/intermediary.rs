@@ -81,7 +81,7 @@ fn host(url: &Url) -> &str {
 }
 
 fn without_www(host: &str) -> &str {
-    host.strip_prefix("www.").unwrap_or(host)
+    host.trim_prefix("www.")
 }
 
 #[cfg(test)]

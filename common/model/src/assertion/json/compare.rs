@@ -225,7 +225,7 @@ struct Version<'a> {
 
 impl<'a> Version<'a> {
     fn parse(text: &'a str) -> Option<Self> {
-        let text = text.strip_prefix('v').unwrap_or(text).split('+').next()?;
+        let text = text.trim_prefix('v').split('+').next()?;
         let (numbers, pre_release) = text.split_once('-').unwrap_or((text, ""));
         let numbers = numbers.split('.').map(|number| number.parse().ok());
         let mut numbers = numbers

@@ -171,7 +171,7 @@ impl Parser<'_> {
 
 fn number(token: &str) -> Option<Value> {
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-    let unsigned = token.strip_prefix('-').unwrap_or(token);
+    let unsigned = token.trim_prefix('-');
     let mantissa = unsigned.split(['e', 'E']).next()?;
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, "0"));
     if !is_digits(whole) || !is_digits(fraction) || (whole.starts_with('0') && whole != "0") {

@@ -18,7 +18,7 @@ impl Decimal {
     pub(super) fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
         let sign = if text.starts_with('-') { -1 } else { 1 };
-        let text = text.strip_prefix(['-', '+']).unwrap_or(text);
+        let text = text.trim_prefix(['-', '+']);
         if text.eq_ignore_ascii_case("inf") || text.eq_ignore_ascii_case("infinity") {
             return Some(Self {
                 sign,

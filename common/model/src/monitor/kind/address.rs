@@ -180,7 +180,7 @@ impl HostName {
         };
         let host = Host::parse(host).map_err(|error| no_host(&error))?;
         if let Host::Domain(name) = &host {
-            let mut labels = name.strip_suffix('.').unwrap_or(name).split('.');
+            let mut labels = name.trim_suffix('.').split('.');
             let is_known = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_');
             let is_label =
                 |label: &str| (1..=LABEL_MAX).contains(&label.len()) && label.bytes().all(is_known);

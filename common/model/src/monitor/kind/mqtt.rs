@@ -140,7 +140,7 @@ impl MqttDraft {
 fn filter_defect(filter: &str) -> Option<String> {
     let without_tail = match filter {
         "#" => "",
-        filter => filter.strip_suffix("/#").unwrap_or(filter),
+        filter => filter.trim_suffix("/#"),
     };
     let mut levels = without_tail.split('/');
     if filter.len() > TOPIC_MAX || filter.contains(char::is_control) {

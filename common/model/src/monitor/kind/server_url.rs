@@ -320,7 +320,7 @@ impl UrlSyntax {
         const TRANSPORTS: [&str; 4] = ["ws", "wss", "sentinel", "srv"];
         let schemes = self.schemes;
         let input = input.map_or(schemes[0].name.to_owned(), str::to_ascii_lowercase);
-        let name = input.strip_prefix("jdbc:").unwrap_or(&input);
+        let name = input.trim_prefix("jdbc:");
         let (name, suffix) = name.split_once('+').unwrap_or((name, ""));
         if name == "unix" || matches!(suffix, "unix" | "socket") {
             return Err(Invalid::unix_socket());

@@ -70,7 +70,7 @@ pub fn parse_address(text: &str, default_port: u16) -> Result<Url, InvalidAddres
     if has_credentials || url.path() != "/" || url.query().is_some() || url.fragment().is_some() {
         return Err(InvalidAddress::NotAnOrigin);
     }
-    let is_valid = |name: &str| is_host_name(name.strip_suffix('.').unwrap_or(name));
+    let is_valid = |name: &str| is_host_name(name.trim_suffix('.'));
     if url.port() == Some(0) || !url.domain().is_none_or(is_valid) {
         return Err(InvalidAddress::Syntax);
     }

@@ -26,7 +26,7 @@ impl Literal {
             Some(rest) => (!rest.starts_with(".*"), rest),
             None => (false, regex),
         };
-        let rest = rest.strip_prefix(".*").unwrap_or(rest);
+        let rest = rest.trim_prefix(".*");
         let (ends, rest) = match without_suffix(rest, "$") {
             Some(rest) => (without_suffix(rest, ".*").is_none(), rest),
             None => (false, rest),

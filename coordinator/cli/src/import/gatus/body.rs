@@ -168,7 +168,7 @@ fn body_text(condition: &Condition, monitor: &mut Object) -> Result<(), Unchecke
             }
             let glob = glob.literal().ok_or("the pattern has a variable")?;
             let anchored = pattern::from_glob(glob).replacen('^', r"^\s*", 1);
-            Text::from(anchored.strip_suffix('$').unwrap_or(&anchored)).then(r"\s*$")
+            Text::from(anchored.trim_suffix('$')).then(r"\s*$")
         }
         Operand::Values(values) => {
             if values.iter().any(Text::has_variables) {

@@ -431,7 +431,7 @@ fn chunk_size(line: &[u8]) -> Option<u64> {
 }
 
 fn leading_digits(text: &[u8]) -> &[u8] {
-    let text = text.strip_prefix(b"+").unwrap_or(text);
+    let text = text.trim_prefix(b"+");
     text.split(|byte| !byte.is_ascii_digit())
         .next()
         .unwrap_or_default()

@@ -173,7 +173,7 @@ pub(super) fn common_name_matches(certificate: &Parsed<'_>, host: &str) -> bool 
 
 /// As in curl, a wildcard matches exactly one label, needs two more, and matches no IP address.
 fn matches_host(pattern: &str, host: &str) -> bool {
-    let [pattern, host] = [pattern, host].map(|name| name.strip_suffix('.').unwrap_or(name));
+    let [pattern, host] = [pattern, host].map(|name| name.trim_suffix('.'));
     if let Ok(ip) = host.parse::<IpAddr>() {
         return pattern.parse() == Ok(ip);
     }

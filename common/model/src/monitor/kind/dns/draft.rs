@@ -115,7 +115,7 @@ impl DnsDraft {
         let host = HostName::check(FIELD, Some(input), problems)?;
         let Some(ip) = host.ip() else {
             let name = host.as_str();
-            return Some(name.strip_suffix('.').unwrap_or(name).to_owned());
+            return Some(name.trim_suffix('.').to_owned());
         };
         if record == Some(Record::Ptr) {
             return Some(reverse_lookup_name(ip));

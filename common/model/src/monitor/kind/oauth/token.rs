@@ -45,7 +45,7 @@ impl AccessToken {
     /// # Errors
     /// The response contains no usable token.
     pub fn parse(status: u16, body: &[u8]) -> Result<Self, TokenError> {
-        let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
+        let body = body.trim_prefix("\u{feff}".as_bytes());
         let body = &body[..body.len().min(RESPONSE_MAX)];
         let json: Value = serde_json::from_slice(body).unwrap_or_default();
         let is_success = (200..300).contains(&status);

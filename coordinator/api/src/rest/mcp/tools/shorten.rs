@@ -57,7 +57,7 @@ fn decode<M: Default + Message>(reply: &[u8]) -> Result<M> {
 
 /// The envelope of a list already has an empty `meta`.
 fn with_meta(envelope: &str, key: &str, count: usize) -> String {
-    let data = envelope.strip_suffix('}').unwrap_or(envelope);
-    let data = data.strip_suffix(r#","meta":{}"#).unwrap_or(data);
+    let data = envelope.trim_suffix('}');
+    let data = data.trim_suffix(r#","meta":{}"#);
     format!(r#"{data},"meta":{{"{key}":{count}}}}}"#)
 }
