@@ -365,7 +365,7 @@ pub(super) fn classify_plain_response(url: &str, reply: &Reply) -> DeliveryOutco
 #[must_use]
 pub fn pasted_url(text: &str) -> Cow<'_, str> {
     let text = text.trim_matches(is_paste_artifact);
-    let link = text.strip_prefix('<').and_then(|t| t.strip_suffix('>'));
+    let link = text.strip_circumfix('<', '>');
     let text = link.map_or(text, |link| {
         let url = link.split_once('|').map_or(link, |(url, _)| url);
         url.trim_matches(is_paste_artifact)

@@ -49,7 +49,7 @@ impl Hosts {
     #[must_use]
     pub fn allow(&self, header: &str) -> bool {
         let host = host_of(header);
-        let bracketed = host.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+        let bracketed = host.strip_circumfix('[', ']');
         host.parse::<Ipv4Addr>().is_ok()
             || bracketed.is_some_and(|ip| ip.parse::<Ipv6Addr>().is_ok())
             || host.eq_ignore_ascii_case("localhost")

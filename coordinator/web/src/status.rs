@@ -235,7 +235,7 @@ impl PublicPages {
     }
 
     async fn badge(&self, visit: &PageRequest, request: &Parts) -> Option<Response> {
-        let name = visit.path.strip_prefix("badge/")?.strip_suffix(".svg")?;
+        let name = visit.path.strip_circumfix("badge/", ".svg")?;
         let days = match badge_days(&request.uri) {
             Ok(days) => days,
             Err(reason) => return Some((StatusCode::BAD_REQUEST, reason).into_response()),

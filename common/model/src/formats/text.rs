@@ -112,7 +112,7 @@ fn trimmed(text: &str) -> &str {
 
 fn unquoted(text: &str) -> &str {
     const QUOTES: [(char, char); 4] = [('"', '"'), ('\'', '\''), ('“', '”'), ('‘', '’')];
-    let inside = |(open, close): (char, char)| text.strip_prefix(open)?.strip_suffix(close);
+    let inside = |(open, close): (char, char)| text.strip_circumfix(open, close);
     QUOTES.into_iter().find_map(inside).map_or(text, trimmed)
 }
 

@@ -53,7 +53,7 @@ impl InvalidName {
 /// The name is not valid in a certificate.
 pub fn canonical(text: &str) -> Result<String, InvalidName> {
     let text = text.trim();
-    let bare = text.strip_prefix('[').and_then(|t| t.strip_suffix(']'));
+    let bare = text.strip_circumfix('[', ']');
     let bare = bare.unwrap_or(text);
     if let Some(address) = address(bare) {
         return match address.is_unspecified() {

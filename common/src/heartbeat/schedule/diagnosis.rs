@@ -188,7 +188,7 @@ pub(super) fn explain(text: &str, error: String) -> Diagnosis {
 
 /// Diagnoses a schedule that has a systemd or EventBridge prefix.
 fn explain_foreign_syntax(text: &str) -> Option<Diagnosis> {
-    let inside = |name: &str| text.strip_prefix(name)?.strip_suffix(')');
+    let inside = |name: &str| text.strip_circumfix(name, ')');
     let (cause, spelling) = if let Some(times) = text.strip_prefix("OnCalendar=") {
         let cause = "`OnCalendar=` is systemd timer syntax";
         (cause, calendars::systemd(times))

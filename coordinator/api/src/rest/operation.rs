@@ -111,5 +111,5 @@ impl Operation {
 
 /// `ref` for the path segment `{ref}`.
 pub(super) fn parameter_name(segment: &str) -> Option<&str> {
-    segment.strip_prefix('{')?.strip_suffix('}')
+    segment.strip_circumfix('{', '}')
 }

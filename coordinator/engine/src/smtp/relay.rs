@@ -222,9 +222,7 @@ impl Hello {
     /// Parses a host name or a bracketed IP address. `None` if it is invalid.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        let literal = text
-            .strip_prefix('[')
-            .and_then(|text| text.strip_suffix(']'));
+        let literal = text.strip_circumfix('[', ']');
         let is_valid = match literal {
             Some(literal) => match literal.strip_prefix("IPv6:") {
                 Some(v6) => v6.parse::<Ipv6Addr>().is_ok(),

@@ -18,7 +18,7 @@ fn stored_messages_match_the_format_version() {
         let text = fs::read_to_string(&file).unwrap();
         let imports = text
             .lines()
-            .filter_map(|line| line.strip_prefix("import \"")?.strip_suffix("\";"));
+            .filter_map(|line| line.strip_circumfix("import \"", "\";"));
         files.extend(
             imports
                 .filter(|name| name.starts_with("vigilmon"))

@@ -228,7 +228,7 @@ impl Repair {
             let values = without_parentheses(value).replace('\'', "\"");
             return Some(format!("{path} in [{values}]"));
         }
-        let between_slashes = value.strip_prefix('/').and_then(|it| it.strip_suffix('/'));
+        let between_slashes = value.strip_circumfix('/', '/');
         if let Some(pattern) = between_slashes.filter(|_| operator == "matches") {
             self.note(Invalid::NotAPattern(cut(value)));
             return Some(format!("{path} matches {}", Value::from(pattern)));
@@ -334,9 +334,7 @@ fn segment(written: &str, dots: usize) -> (String, Option<String>) {
                 .chars()
                 .all(|c| c.is_ascii_digit() || "*:,- ".contains(c))
     };
-    let inner = written
-        .strip_prefix('[')
-        .and_then(|rest| rest.strip_suffix(']'));
+    let inner = written.strip_circumfix('[', ']');
     match inner.map(str::trim) {
         Some("") => ("[*]".to_owned(), mistake("`[]` must be written as `[*]`")),
         Some(key) if !is_selector(key) => in_brackets(unquoted(key)),
@@ -404,9 +402,7 @@ fn words(outline: &str) -> impl Iterator<Item = Range<usize>> {
 
 fn without_parentheses(text: &str) -> &str {
     let text = text.trim();
-    let inner = text
-        .strip_prefix('(')
-        .and_then(|rest| rest.strip_suffix(')'));
+    let inner = text.strip_circumfix('(', ')');
     inner
         .filter(|_| outline(text).matches(')').count() == 1)
         .map_or(text, str::trim)

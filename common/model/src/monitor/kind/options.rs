@@ -487,9 +487,7 @@ impl fmt::Display for ConnectTo {
 impl FromStr for ConnectTo {
     type Err = InvalidKeyword;
     fn from_str(text: &str) -> Result<Self, InvalidKeyword> {
-        let bare = text
-            .strip_prefix('[')
-            .and_then(|text| text.strip_suffix(']'));
+        let bare = text.strip_circumfix('[', ']');
         if let Ok(ip) = bare.unwrap_or(text).parse() {
             return Ok(Self { ip, port: None });
         }

@@ -123,10 +123,7 @@ fn mismatch(header: &str) -> RpcError {
 
 /// A client may send any name as `=?base64?…?=`.
 fn decoded(name: &str) -> Option<String> {
-    match name
-        .strip_prefix("=?base64?")
-        .and_then(|it| it.strip_suffix("?="))
-    {
+    match name.strip_circumfix("=?base64?", "?=") {
         Some(encoded) => String::from_utf8(STANDARD.decode(encoded).ok()?).ok(),
         None => Some(name.to_owned()),
     }

@@ -195,7 +195,7 @@ fn body_text(condition: &Condition, monitor: &mut Object) -> Result<(), Unchecke
 /// The text of a glob of the form `*text*`.
 fn substring(glob: &Text) -> Option<Text> {
     let glob = glob.encoded();
-    let inner = glob.strip_prefix('*')?.strip_suffix('*')?;
+    let inner = glob.strip_circumfix('*', '*')?;
     let is_plain = !inner.is_empty() && !inner.contains(['*', '?', '[', '\\']);
     is_plain.then(|| Text::with_variables(inner))
 }

@@ -282,7 +282,7 @@ fn split_compound<'a>(source: &'a str, connective: &str) -> Option<Vec<&'a str>>
 
 fn argument<'a>(function: &str, text: &'a str) -> Option<&'a str> {
     let call = text.strip_prefix(function)?;
-    call.strip_prefix('(')?.strip_suffix(')')
+    call.strip_circumfix('(', ')')
 }
 
 fn body_path(text: &str) -> Option<String> {

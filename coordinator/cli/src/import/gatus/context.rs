@@ -157,7 +157,7 @@ impl<'a> Context<'a> {
         let start = url.find("://").map_or(0, |at| at + "://".len());
         let end = url[start..].find(['/', '?', '#']);
         let origin = end.map_or(url, |end| &url[..start + end]);
-        let variable = url.strip_prefix("{{").and_then(|it| it.strip_suffix("}}"));
+        let variable = url.strip_circumfix("{{", "}}");
         if let (Some(base), true) = (self.base.clone(), variable.is_some_and(is_identifier)) {
             self.warn("it fails unless its stored URL has the origin of another step");
             return Ok(base);

@@ -182,9 +182,7 @@ fn set_logo(row: &Row, directory: Option<&Path>, page: &mut Object) {
 /// The `data:` URL of `/upload/logoN.png`. The database cannot select another file.
 fn uploaded_logo(icon: &str, directory: Option<&Path>) -> Result<String, String> {
     let path = icon.split('?').next().unwrap_or_default();
-    let number = path
-        .strip_prefix("/upload/logo")
-        .and_then(|it| it.strip_suffix(".png"));
+    let number = path.strip_circumfix("/upload/logo", ".png");
     let number = number.filter(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_digit()));
     let name = format!(
         "upload/logo{}.png",
