@@ -264,7 +264,7 @@ impl RecentHistory {
             state: slot.state,
             response_time: (slot.micros > 0 && slot.state != SegmentState::Down)
                 .then(|| Duration::from_micros(slot.micros.into())),
-            causes: (history.causes.as_ref()).map_or_else(Causes::default, |it| it[index].clone()),
+            causes: (history.causes.as_ref()).map_or_default(|it| it[index].clone()),
         };
         history.slots.iter().enumerate().map(segment).collect()
     }

@@ -131,7 +131,7 @@ pub(super) fn has_fired(incident: &Incident, step: &SelectedStep<'_>, routing: &
 /// The rotations through which a step selects its channel.
 pub(super) fn rotations_of(step: &SelectedStep<'_>, routing: &Routing) -> Vec<ChannelId> {
     let listed = step.route.then.get(step.number.saturating_sub(1));
-    listed.map_or_else(Vec::new, |it| routing.rotations_with(&it.to, step.channel))
+    listed.map_or_default(|it| routing.rotations_with(&it.to, step.channel))
 }
 
 /// Records which notified channels have left or rejoined the `selected` ones, and returns a

@@ -96,7 +96,7 @@ fn host_and_path(target: &str) -> (String, String) {
     let Some(url) = Url::parse(target).ok().filter(is_clear) else {
         return Default::default();
     };
-    let port = url.port().map_or_else(String::new, |port| port.to_string());
+    let port = url.port().map_or_default(|port| port.to_string());
     let authority = format!("{}:{port}", url.host_str().unwrap_or_default());
     (host(&authority), slug(url.path()))
 }

@@ -116,10 +116,8 @@ pub fn status_page_to_wire(
         logo: page
             .logo
             .as_ref()
-            .map_or_else(String::new, vigilmon_common::status_page::Logo::data_url),
-        accent: page
-            .accent
-            .map_or_else(String::new, |accent| accent.to_string()),
+            .map_or_default(vigilmon_common::status_page::Logo::data_url),
+        accent: page.accent.map_or_default(|accent| accent.to_string()),
         language: v1::Language::from(page.language).into(),
         host: page.host.clone().unwrap_or_default(),
         subscriptions: Some(page.subscriptions),

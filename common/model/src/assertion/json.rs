@@ -159,7 +159,7 @@ impl JsonAssertion {
     #[must_use]
     pub fn remedy(text: &str) -> String {
         let error = Self::parse_exact(text).err();
-        error.map_or_else(String::new, |error| diagnosis::diagnose(text, error).1)
+        error.map_or_default(|error| diagnosis::diagnose(text, error).1)
     }
 
     fn parse_exact(text: &str) -> Result<Self, InvalidJsonAssertion> {

@@ -382,13 +382,13 @@ impl Queues {
         let line = self
             .lines
             .get(&(subject.clone(), Destination::whole(channel)));
-        line.map_or_else(Vec::new, |l| l.entries.iter().map(|(_, id)| *id).collect())
+        line.map_or_default(|l| l.entries.iter().map(|(_, id)| *id).collect())
     }
 
     /// The IDs in this entry's line, in order.
     pub(super) fn line(&self, entry: &OutboxEntry) -> Vec<u64> {
         let line = self.lines.get(&key(entry));
-        line.map_or_else(Vec::new, |l| l.entries.iter().map(|(_, id)| *id).collect())
+        line.map_or_default(|l| l.entries.iter().map(|(_, id)| *id).collect())
     }
 
     pub(super) fn lane_of(&self, entry: &OutboxEntry) -> usize {

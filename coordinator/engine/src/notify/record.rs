@@ -69,7 +69,7 @@ pub(super) fn records(
             message: message_for_resend(entry),
             receiver: entry.recipients.only.clone(),
             rejected_recipients: tried
-                .map_or_else(Vec::new, |f| rejected_recipients(&f.attempted.outcome)),
+                .map_or_default(|f| rejected_recipients(&f.attempted.outcome)),
         })
     };
     changes.iter().filter_map(of_change).collect()

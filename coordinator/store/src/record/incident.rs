@@ -329,8 +329,8 @@ fn heartbeat_message(h: &HeartbeatDetails) -> pb::HeartbeatFacts {
     pb::HeartbeatFacts {
         state: h.state.to_string(),
         every_ms: every.map(span),
-        cron: cron.map_or_else(String::new, |c| c.expression().to_owned()),
-        time_zone: cron.map_or_else(String::new, |c| c.time_zone().to_owned()),
+        cron: cron.map_or_default(|c| c.expression().to_owned()),
+        time_zone: cron.map_or_default(|c| c.time_zone().to_owned()),
         grace_ms: span(h.grace),
         last_ping_ms: millis(h.last_ping_at),
         due_ms: millis(h.due_at),

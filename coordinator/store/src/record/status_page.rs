@@ -30,9 +30,7 @@ impl Stored for StatusPage {
             title: self.title.clone(),
             entries: self.entries.iter().map(entry).collect(),
             logo: logo.map(|logo| Bytes::copy_from_slice(&logo.bytes)),
-            accent: self
-                .accent
-                .map_or_else(String::new, |accent| accent.to_string()),
+            accent: self.accent.map_or_default(|accent| accent.to_string()),
             language: self.language.as_str().to_owned(),
             host: self.host.clone().unwrap_or_default(),
             created_ms: self.created_at.as_millis(),

@@ -204,8 +204,7 @@ async fn respond(
     page.deadline = ctx.incoming_deadline(incident).map(HtmlTime::minute);
     page.next_escalation = next_escalation;
     page.others_unacknowledged = unacknowledged_count(ctx, Some(incident.id));
-    page.post_links =
-        subject_id(incident).map_or_else(Vec::new, |id| post_links(ctx, id, incident));
+    page.post_links = subject_id(incident).map_or_default(|id| post_links(ctx, id, incident));
     page.rejected_comment = rejected_comment;
     page.is_archived = api::incident::is_archived(ctx, incident);
     page.is_excluded = ctx.is_excluded(incident);

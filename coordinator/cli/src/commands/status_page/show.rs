@@ -146,7 +146,7 @@ fn logo(page: &v1::StatusPage) -> Option<Logo> {
 /// A setting as its flag accepts it.
 fn setting(page: &v1::StatusPage, name: &str) -> String {
     let key = STATUS_PAGE.key(name);
-    key.map_or_else(String::new, |key| key.texts(page).concat())
+    key.map_or_default(|key| key.texts(page).concat())
 }
 
 #[cfg(test)]

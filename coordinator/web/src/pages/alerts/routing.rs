@@ -262,7 +262,7 @@ fn explanation_section(one: &Explanation, routing: &Routing) -> ExplanationSecti
             .iter()
             .map(|mismatches| mismatches.text.clone());
         let route = routing.routes.get(&unmatched.route);
-        let name = route.map_or_else(String::new, |route| route.name.to_string());
+        let name = route.map_or_default(|route| route.name.to_string());
         (name, mismatches.collect::<Vec<_>>().join("; "))
     });
     ExplanationSection {
@@ -282,7 +282,7 @@ fn explanation_section(one: &Explanation, routing: &Routing) -> ExplanationSecti
 fn recipient_row(recipient: &SelectedChannel, routing: &Routing) -> RecipientRow {
     let route = |id| {
         let route = routing.routes.get(id);
-        route.map_or_else(String::new, |route| route.name.to_string())
+        route.map_or_default(|route| route.name.to_string())
     };
     let by = recipient.by.iter().map(|by| match by {
         SelectedBy::Route(id) => format!("route {}", route(id)),

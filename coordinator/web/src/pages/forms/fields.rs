@@ -554,7 +554,7 @@ impl<M: Default + 'static> Form<M> {
         let first = paths.first().filter(|_| values.is_blank());
         let focused_path = first_invalid
             .or(first)
-            .map_or_else(String::new, |path| (*path).clone());
+            .map_or_default(|path| (*path).clone());
         let shown = groups.iter().map(|(title, leaves)| {
             let field = |leaf: &Leaf<M>| Field {
                 autofocus: leaf.path == focused_path,

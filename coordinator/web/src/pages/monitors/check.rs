@@ -140,7 +140,7 @@ impl RunRow {
             suggested_assertion: None,
             hint: None,
             is_form: false,
-            excerpt: observation.map_or_else(String::new, |it| it.body_excerpt.trim().to_owned()),
+            excerpt: observation.map_or_default(|it| it.body_excerpt.trim().to_owned()),
             timing: result.map(|result| Timing::of(result, result.duration)),
             steps: result.map(step_rows).unwrap_or_default(),
             facts: observation.map(facts).unwrap_or_default(),

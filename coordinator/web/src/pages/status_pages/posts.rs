@@ -289,7 +289,7 @@ pub(crate) async fn edit(
 ) -> PageResult {
     let one = ctx.status_page(&reference)?;
     let post = one.posts.iter().find(|post| post.number == number);
-    let form = post.map_or_else(EditForm::default, |post| EditForm {
+    let form = post.map_or_default(|post| EditForm {
         number,
         text: post.text.clone(),
         ..EditForm::default()

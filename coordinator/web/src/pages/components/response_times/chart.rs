@@ -311,7 +311,7 @@ fn rows(span: SteppedSpan, regions: &[(Region, String)], points: &Points) -> Vec
             at: time_label(at, span.step),
             cells: found
                 .into_iter()
-                .map(|one| one.map_or_else(String::new, format_summary))
+                .map(|one| one.map_or_default(format_summary))
                 .collect(),
         })
     };

@@ -111,7 +111,7 @@ pub(super) fn form_values(params: &Params, chart_start: Time) -> [String; 2] {
     let from = parse_time(params.one("from")).unwrap_or(chart_start);
     let to = parse_time(params.one("to")).map(|to| to + (MINUTE - Duration::from_millis(1)));
     let minute = |at: Time| at.to_rfc3339().chars().take(MINUTE_FORMAT.len()).collect();
-    [minute(from), to.map_or_else(String::new, minute)]
+    [minute(from), to.map_or_default(minute)]
 }
 
 fn custom_span((from, to): (Time, Time), interval: Duration, now: Time) -> SteppedSpan {

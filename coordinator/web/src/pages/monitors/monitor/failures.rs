@@ -63,7 +63,7 @@ pub(crate) fn by_reason(results: &[RegionResult], directory: &Resources) -> Vec<
                 duration: format_latency(result.duration),
                 reason: reason.to_string(),
                 facts: observation.map(facts).unwrap_or_default(),
-                excerpt: observation.map_or_else(String::new, |o| o.body_excerpt.clone()),
+                excerpt: observation.map_or_default(|o| o.body_excerpt.clone()),
                 steps: step_rows(result),
             });
         }

@@ -58,11 +58,11 @@ impl<'a> Authentication<'a> {
         // The hash of an empty password is empty.
         match AuthPlugin::from_bytes(plugin) {
             AuthPlugin::MysqlNativePassword => {
-                Ok(scramble_native(&nonce?, self.password).map_or_else(Vec::new, Vec::from))
+                Ok(scramble_native(&nonce?, self.password).map_or_default(Vec::from))
             }
             AuthPlugin::CachingSha2Password => {
                 (self.nonce, self.awaited) = (nonce?, Awaited::CacheStatus);
-                Ok(scramble_sha256(&self.nonce, self.password).map_or_else(Vec::new, Vec::from))
+                Ok(scramble_sha256(&self.nonce, self.password).map_or_default(Vec::from))
             }
             AuthPlugin::Sha256Password if self.uses_tls || self.password.is_empty() => {
                 Ok(self.clear_text())
