@@ -6,7 +6,6 @@
 //! This module opens no socket and handles no certificate: its streams are already accepted and
 //! decrypted.
 
-use std::convert::Infallible;
 use std::future::Future;
 use std::io;
 use std::sync::LazyLock;
@@ -76,7 +75,7 @@ where
         let in_flight = usage.map(|usage| usage.begin_request());
         let in_flight = in_flight.filter(|_| !is_health);
         handler(request.map(Body::new)).map(move |response| {
-            Ok::<_, Infallible>(match in_flight {
+            Ok::<_, !>(match in_flight {
                 Some(in_flight) => response.map(|body| in_flight.attach(body)),
                 None => response,
             })
@@ -116,7 +115,7 @@ async fn dispatch(
     others: Routes,
     reflection: bool,
     request: Request,
-) -> Result<http::Response<tonic::body::Body>, Infallible> {
+) -> Result<http::Response<tonic::body::Body>, !> {
     let path = request.uri().path();
     if !OPEN.iter().any(|open| path.starts_with(open)) {
         let viewer = match gateway.authenticate(request.headers()) {

@@ -167,7 +167,6 @@ fn flag(field: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::convert::Infallible;
     use std::future::{Ready, ready};
     use std::task::{Context, Poll};
 
@@ -183,10 +182,10 @@ mod tests {
 
     impl<B> Service<http::Request<B>> for Proxy {
         type Response = http::Response<String>;
-        type Error = Infallible;
-        type Future = Ready<Result<Self::Response, Infallible>>;
+        type Error = !;
+        type Future = Ready<Result<Self::Response, !>>;
 
-        fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), !>> {
             Poll::Ready(Ok(()))
         }
 

@@ -1,7 +1,5 @@
 //! Health checks and errors of a coordinator in each role.
 
-use std::convert::Infallible;
-
 use axum::body::{Body, to_bytes};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -40,7 +38,7 @@ async fn grpc_health_follows_the_role_without_waiting_for_a_leader() {
             let response = dispatcher
                 .clone()
                 .grpc(request.map(Body::new), proof.clone());
-            Box::pin(async move { Ok::<_, Infallible>(response.await) })
+            Box::pin(async move { Ok::<_, !>(response.await) })
         },
     ));
     let request = HealthCheckRequest::default;

@@ -1,6 +1,5 @@
 //! Accepts and serves HTTP connections, with timeouts, bounded buffers and a connection limit.
 
-use std::convert::Infallible;
 use std::error::Error;
 use std::net::IpAddr;
 use std::pin::{Pin, pin};
@@ -169,7 +168,7 @@ where
             counters.connections.inc();
             let ended = tokio::select! {
                 ended = serving => ended,
-                never = linger::discard(to_discard) => match never {},
+                never = linger::discard(to_discard) => never,
             };
             if let Err(error) = ended {
                 if is_timeout(&*error) {
@@ -245,8 +244,8 @@ struct Connection {
 
 impl hyper::service::Service<Request<Incoming>> for Connection {
     type Response = Response<TrackedBody<Body>>;
-    type Error = Infallible;
-    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Infallible>> + Send>>;
+    type Error = !;
+    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, !>> + Send>>;
 
     fn call(&self, request: Request<Incoming>) -> Self::Future {
         self.activity.touch();

@@ -1,6 +1,5 @@
 //! The demo page, which shows the regions' votes on the demo site and lets users break the site.
 
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -237,7 +236,7 @@ struct EventStream {
     _permit: OwnedSemaphorePermit,
 }
 
-async fn next(mut page: EventStream) -> Option<(Result<Event, Infallible>, EventStream)> {
+async fn next(mut page: EventStream) -> Option<(Result<Event, !>, EventStream)> {
     let stop = page.demo.stop.clone();
     let shown = stop.run_until_cancelled_owned(async move {
         if !std::mem::take(&mut page.first) {

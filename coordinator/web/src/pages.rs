@@ -334,7 +334,7 @@ struct RenderMode {
 }
 
 impl<S: Sync> FromRequestParts<S> for RenderMode {
-    type Rejection = std::convert::Infallible;
+    type Rejection = !;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Self::Rejection> {
         let known = parts.headers.get(IF_NONE_MATCH);

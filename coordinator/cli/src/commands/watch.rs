@@ -1,6 +1,5 @@
 //! `vigilmon watch`: prints events as they occur, and resumes after a lost connection.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use clap::Args;
@@ -63,11 +62,7 @@ pub(crate) async fn run(args: &WatchArgs, client: &Client, format: Format) -> Re
 }
 
 /// Prints events until the connection fails.
-async fn follow(
-    client: &Client,
-    cursor: &mut String,
-    format: Format,
-) -> Result<Infallible, Status> {
+async fn follow(client: &Client, cursor: &mut String, format: Format) -> Result<!, Status> {
     let request = v1::WatchRequest {
         project: client.project.clone(),
         cursor: cursor.clone(),

@@ -103,7 +103,6 @@ where
 
 #[cfg(test)]
 mod tests {
-    use std::convert::Infallible;
     use std::future::{pending, ready};
 
     use futures_util::FutureExt;
@@ -139,8 +138,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_endless_body_is_abandoned() {
-        let parts =
-            stream::repeat_with(|| Ok::<_, Infallible>(Frame::data(vec![0; 1 << 20].into())));
+        let parts = stream::repeat_with(|| Ok::<_, !>(Frame::data(vec![0; 1 << 20].into())));
         let endless = read(StreamBody::new(parts.clone()), pending()).await;
         assert!(!endless.is_complete && endless.size <= BODY_READ_MAX + (1 << 20));
         assert!(!drain(StreamBody::new(parts), pending()).await);

@@ -3,7 +3,6 @@
 //! Closing an HTTP/1 connection with unread data resets it. A client that sends its whole body before
 //! it reads would then see a broken pipe instead of the error response.
 
-use std::convert::Infallible;
 use std::mem;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -59,7 +58,7 @@ impl Drop for Lingering {
 }
 
 /// Discards the unread bodies of one connection.
-pub(super) async fn discard(mut unread: mpsc::Receiver<Body>) -> Infallible {
+pub(super) async fn discard(mut unread: mpsc::Receiver<Body>) -> ! {
     while let Some(mut body) = unread.recv().await {
         let rest = async { while let Ok(Some(Ok(_))) = timeout(PAUSE_MAX, body.frame()).await {} };
         let _ = timeout(TOTAL_MAX, rest).await;

@@ -1,6 +1,5 @@
 //! The HTTP server's timeouts and limits, with slow and stalled clients.
 
-use std::convert::Infallible;
 use std::net::SocketAddr;
 
 use axum::extract::ConnectInfo;
@@ -39,7 +38,7 @@ impl Fixture {
         let address = listener.local_addr().unwrap();
         let hello = |ConnectInfo(Peer(peer)): ConnectInfo<Peer>| async move { peer.to_string() };
         let silent = || async {
-            Sse::new(futures_util::stream::pending::<Result<Event, Infallible>>())
+            Sse::new(futures_util::stream::pending::<Result<Event, !>>())
                 .keep_alive(KeepAlive::default())
         };
         let router = Router::new()

@@ -6,7 +6,6 @@
 //! Every page also polls `/live/counts`. That reveals a coordinator that hangs, and updates the title and
 //! favicon of a background tab, which has no stream.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -134,7 +133,7 @@ pub(super) async fn stream(
     (UNBUFFERED, events).into_response()
 }
 
-async fn next(mut page: StreamState) -> Option<(Result<Event, Infallible>, StreamState)> {
+async fn next(mut page: StreamState) -> Option<(Result<Event, !>, StreamState)> {
     if page.ended {
         return None;
     }

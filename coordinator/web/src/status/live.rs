@@ -1,6 +1,5 @@
 //! `…/live`: server-sent events that make an open status page refresh when it changes.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,7 +49,7 @@ pub fn stream(pages: &PublicPages, public: &Arc<PublicPage>, uri: &Uri) -> Respo
     (UNBUFFERED, events).into_response()
 }
 
-async fn next(mut reader: Reader) -> Option<(Result<Event, Infallible>, Reader)> {
+async fn next(mut reader: Reader) -> Option<(Result<Event, !>, Reader)> {
     let stop = reader.pages.0.stop.clone();
     stop.run_until_cancelled_owned(async move {
         loop {

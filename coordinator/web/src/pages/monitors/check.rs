@@ -1,8 +1,6 @@
 //! "Run now": checks a monitor in every region and streams the results. They are not stored and do
 //! not count as votes.
 
-use std::convert::Infallible;
-
 use askama::Template;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -112,7 +110,7 @@ pub(crate) fn streamed(
     let texts = stream::iter([head.to_owned()])
         .chain(rows)
         .chain(stream::iter([tail.to_owned()]));
-    let body = Body::from_stream(texts.map(Ok::<_, Infallible>));
+    let body = Body::from_stream(texts.map(Ok::<_, !>));
     let kind = [(CONTENT_TYPE, "text/html; charset=utf-8")];
     (UNBUFFERED, kind, body).into_response()
 }

@@ -2,7 +2,6 @@
 //!
 //! It distinguishes a broken resolver from one that waits for the target's name servers.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::net::SocketAddr;
 
@@ -52,12 +51,12 @@ impl Liveness<'_> {
         let probe = async {
             tokio::time::sleep_until(self.probe_at).await;
             self.test(server, transport).await;
-            pending::<Infallible>().await
+            pending::<!>().await
         };
         tokio::select! {
             biased;
             response = query => response,
-            never = probe => match never {},
+            never = probe => never,
         }
     }
 

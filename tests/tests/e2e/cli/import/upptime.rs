@@ -1,6 +1,5 @@
 //! Imports an Upptime configuration and runs its checks.
 
-use std::convert::Infallible;
 use std::fs;
 
 use axum::Router;
@@ -27,7 +26,7 @@ async fn sign_in(headers: HeaderMap, body: String) -> StatusCode {
 
 /// Sends the headers and the start of a body that never ends.
 async fn stall() -> Body {
-    let start = tokio_stream::once(Ok::<_, Infallible>("ok"));
+    let start = tokio_stream::once(Ok::<_, !>("ok"));
     Body::from_stream(start.chain(tokio_stream::pending()))
 }
 
