@@ -237,9 +237,7 @@ pub(crate) fn verify(
         inspect(&record.map_err(|e| source.unreadable(e))?);
     }
     let has_state = verification.finish().map_err(|e| source.unreadable(e))?;
-    has_state
-        .then_some(())
-        .ok_or_else(|| source.missing_state())
+    has_state.ok_or_else(|| source.missing_state())
 }
 
 fn table_named(name: &[u8]) -> io::Result<Table> {

@@ -52,9 +52,7 @@ impl Caller {
                 "this session has ended",
             ),
         };
-        is_valid
-            .then_some(())
-            .ok_or(ApiError::Unauthenticated(error))
+        is_valid.ok_or(ApiError::Unauthenticated(error))
     }
 }
 

@@ -202,7 +202,7 @@ fn max_latency(
 ) -> Result<(), Unchecked> {
     if !matches!(condition.operator, Operator::Less | Operator::AtMost) {
         let always = condition.operator == Operator::AtLeast && condition.number() == Some(0);
-        return always.then_some(()).ok_or(NO_EQUIVALENT);
+        return always.ok_or(NO_EQUIVALENT);
     }
     let limit = match condition.value() {
         Some(value) if value.has_variables() => Document::from(value.clone().then("ms")),

@@ -68,7 +68,7 @@ impl AccountAccess {
     async fn confirm_password(&self, user: &SignedIn, password: &str) -> Result<(), Rejection> {
         let account = &*user.account;
         let attempt = self.attempt_password(account.email.as_str(), Some(account), password);
-        attempt.await?.then_some(()).ok_or(Rejection::WrongPassword)
+        attempt.await?.ok_or(Rejection::WrongPassword)
     }
 
     fn refund_attempt(&self, user: &SignedIn) {
