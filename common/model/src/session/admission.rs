@@ -122,9 +122,7 @@ impl Fences {
         if fence.newest != boot {
             fence.replaced.push_back(fence.newest);
             fence.newest = boot;
-            if fence.replaced.len() > FENCED_MAX {
-                fence.replaced.pop_front();
-            }
+            fence.replaced.retain_back(FENCED_MAX);
         }
         Ok(())
     }

@@ -45,9 +45,7 @@ impl Throttle {
     pub(super) fn record(&mut self, now: Time) -> bool {
         self.recent.retain(|at| now <= *at + self.limit.window);
         self.recent.push_back(now);
-        if self.recent.len() > self.threshold() {
-            self.recent.pop_front();
-        }
+        self.recent.retain_back(self.threshold());
         self.recent.len() >= self.threshold()
     }
 

@@ -79,9 +79,7 @@ impl LogIndex {
         segment.entries.extend(entries);
         segment.groups.end = no + 1;
         all.push_back(segment);
-        if all.len() > SEGMENTS_MAX {
-            all.pop_front();
-        }
+        all.retain_back(SEGMENTS_MAX);
     }
 
     /// Removes the groups up to `compacted`.
