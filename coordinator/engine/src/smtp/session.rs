@@ -4,6 +4,7 @@
 
 use std::collections::VecDeque;
 use std::error::Error;
+use std::mem::DropGuard;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -72,22 +73,6 @@ pub struct Sessions {
     free: Mutex<VecDeque<AsyncSmtpConnection>>,
 }
 
-/// Counts an email as waiting for a session, until it gets one or is canceled.
-struct Waiter<'a>(&'a AtomicUsize);
-
-impl<'a> Waiter<'a> {
-    fn count_in(waiting: &'a AtomicUsize) -> Self {
-        waiting.fetch_add(1, Ordering::Relaxed);
-        Self(waiting)
-    }
-}
-
-impl Drop for Waiter<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
 pub struct Session<'a> {
     connection: AsyncSmtpConnection,
     /// Set after an error. A late reply could otherwise be attributed to the next command.
@@ -149,7 +134,11 @@ impl Sessions {
     }
 
     async fn open_with<'a>(&'a self, claim: Claim<'a>) -> Result<Session<'a>, Failure> {
-        let waiter = Waiter::count_in(&self.waiting);
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+        // The email also stops waiting if it is canceled.
+        let waiter = DropGuard::new(&self.waiting, |waiting| {
+            waiting.fetch_sub(1, Ordering::Relaxed);
+        });
         let permit = timeout(REPLY_TIMEOUT, self.permits.acquire()).await;
         drop(waiter);
         let Ok(Ok(permit)) = permit else {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::mem::DropGuard;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -223,13 +224,6 @@ struct PingAttempt {
 /// Pings with `curl -m 10` about three times per second while `meanwhile` runs, and once
 /// afterwards.
 fn ping_during(url: &str, meanwhile: impl FnOnce()) -> Vec<PingAttempt> {
-    /// Stops the pings even if the test panics.
-    struct Done<'a>(&'a AtomicBool);
-    impl Drop for Done<'_> {
-        fn drop(&mut self) {
-            self.0.store(true, Ordering::Relaxed);
-        }
-    }
     let is_done = AtomicBool::new(false);
     let ping = || {
         let rid = crate::fixture::wall_time(std::time::Instant::now())
@@ -250,7 +244,8 @@ fn ping_during(url: &str, meanwhile: impl FnOnce()) -> Vec<PingAttempt> {
             pings.push(ping());
             pings
         });
-        let done = Done(&is_done);
+        // Stops the pings even if the test panics.
+        let done = DropGuard::new((), |()| is_done.store(true, Ordering::Relaxed));
         meanwhile();
         drop(done);
         job.join().unwrap()
