@@ -117,7 +117,7 @@ fn remove_if_exists(path: &Path) -> Result<()> {
 }
 
 fn parent(path: &Path) -> &Path {
-    let parent = path.parent().filter(|it| !it.as_os_str().is_empty());
+    let parent = path.parent().filter(|it| !it.is_empty());
     parent.unwrap_or(Path::new("."))
 }
 
