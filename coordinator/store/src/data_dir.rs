@@ -346,6 +346,7 @@ fn adopt(path: &Path, unusable: impl Fn(io::Error) -> DataDirError) -> Result<()
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::error::Error as _;
 
     use super::*;
@@ -362,8 +363,6 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         let error = DataDir::open(file.path()).unwrap_err();
         assert!(error.source().is_none());
-        assert!(
-            matches!(error, DataDirError::Unusable { source, .. } if source.raw_os_error().is_some())
-        );
+        assert_matches!(error, DataDirError::Unusable { source, .. } if source.raw_os_error().is_some());
     }
 }

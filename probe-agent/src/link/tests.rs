@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -144,5 +145,5 @@ async fn an_unknown_token_is_reported_as_a_rejection() {
 fn a_token_with_invalid_characters_is_rejected_at_startup() {
     let urls = ["https://localhost:8441".to_owned()];
     let error = Dialer::new(&options(&urls, b"", "vta_\n")).unwrap_err();
-    assert!(matches!(error, InvalidLink::Token));
+    assert_matches!(error, InvalidLink::Token);
 }

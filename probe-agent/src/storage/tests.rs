@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -210,10 +211,7 @@ fn a_read_error_postpones_loading_instead_of_discarding_the_file() {
     fs::rename(&intact, &file).unwrap();
     wake();
     let event = events.blocking_recv();
-    assert!(
-        matches!(&event, Some(Event::Loaded(saved)) if saved.assignment.is_some()),
-        "{event:?}"
-    );
+    assert_matches!(&event, Some(Event::Loaded(saved)) if saved.assignment.is_some());
     drop(jobs);
     thread.join().unwrap();
 }

@@ -108,16 +108,18 @@ impl fmt::Debug for Pattern {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
 
     use super::*;
 
     #[test]
     fn an_expression_over_the_memory_limit_is_rejected() {
-        assert!(matches!(
+        assert_matches!(
             Pattern::parse("(a{1000}){1000}"),
             Err(InvalidPattern::TooLarge(_))
-        ));
+        );
         assert_eq!(
             Pattern::parse(&"a".repeat(2000)),
             Err(InvalidPattern::TooLong)

@@ -1,5 +1,7 @@
 //! Tests that wall clock steps neither age nor renew votes, and fire no timer early.
 
+use std::assert_matches;
+
 use super::*;
 
 const UP: Outcome = Outcome::Up;
@@ -107,5 +109,5 @@ fn a_clock_step_stores_the_flapping_history_immediately() {
     world.effects.clear();
     set_clock(&mut world, 7200);
     world.advance(Duration::ZERO);
-    assert!(matches!(world.effects[..], [Effect::Save]));
+    assert_matches!(world.effects[..], [Effect::Save]);
 }

@@ -1,5 +1,7 @@
 //! An open incident follows the current failure and edits of its monitor.
 
+use std::assert_matches;
+
 use vigilmon_model::id::ChannelId;
 
 use super::*;
@@ -126,7 +128,7 @@ fn an_edit_that_also_pauses_the_monitor_resolves_the_incident_under_the_new_name
         monitor.paused = true;
     });
     let subject = world.last_incident().subject;
-    assert!(matches!(subject, Subject::Monitor(facts) if facts.name == "gateway"));
+    assert_matches!(subject, Subject::Monitor(facts) if facts.name == "gateway");
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Tests the warning about intermittent failures.
 
+use std::assert_matches;
+
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::identity;
 use vigilmon_model::monitor::{HttpSpec, Kind};
@@ -155,10 +157,7 @@ fn one_broken_backend_in_round_robin_warns_once_and_clears_once() {
         assert!(site.shows_warning() && site.world.state.still_warns((raised.id, 1), None));
 
         let [cleared] = site.run(135, none).try_into().unwrap();
-        assert!(matches!(
-            cleared.about,
-            WarningAbout::DegradedCleared { .. }
-        ));
+        assert_matches!(cleared.about, WarningAbout::DegradedCleared { .. });
         assert_eq!((cleared.id, cleared.seq), (raised.id, 2));
         assert_eq!(cleared.notified, channels);
         assert!(!site.shows_warning() && site.world.state.partial.intermittent.is_none());

@@ -1,5 +1,7 @@
 //! Tests warnings about slow responses and about expiring certificates and domains.
 
+use std::assert_matches;
+
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::monitor::http::DegradedLatency;
 use vigilmon_model::monitor::{DomainDraft, HttpSpec, KindDraft};
@@ -93,7 +95,7 @@ fn a_slow_site_warns_once_and_clears_once() {
     let [end] = &cleared[..] else {
         panic!("expected one cleared warning: {cleared:?}");
     };
-    assert!(matches!(end.about, WarningAbout::DegradedCleared { .. }));
+    assert_matches!(end.about, WarningAbout::DegradedCleared { .. });
     assert_eq!((end.id, end.seq), (warning.id, 2));
     assert_eq!(end.notified, [channel(2), channel(4)]);
     let again = world.warnings_during(120, &degraded());
@@ -168,10 +170,7 @@ fn latency_notifications_are_deferred_during_an_incident() {
     );
     let after = world.warnings_during(600, &Outcome::Up);
     assert_eq!(after.len(), 1, "the raised warning is cleared");
-    assert!(matches!(
-        after[0].about,
-        WarningAbout::DegradedCleared { .. }
-    ));
+    assert_matches!(after[0].about, WarningAbout::DegradedCleared { .. });
 }
 
 #[test]
@@ -250,10 +249,8 @@ fn only_the_shortest_of_several_reached_thresholds_warns() {
     let [warning] = &warnings[..] else {
         panic!("{warnings:?}");
     };
-    assert!(matches!(
-        warning.about,
-        WarningAbout::CertificateExpiring { threshold, .. } if threshold == DAY * 7
-    ));
+    assert_matches!(warning.about,
+        WarningAbout::CertificateExpiring { threshold, .. } if threshold == DAY * 7);
 }
 
 /// A reconnected agent sends the results that it buffered.

@@ -1,5 +1,7 @@
 //! An open incident follows the job's current state and edits of its heartbeat.
 
+use std::assert_matches;
+
 use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::Name;
 
@@ -94,8 +96,6 @@ fn an_edit_updates_the_open_incident() {
         (incident.is_open(), incident.severity),
         (false, Severity::Info)
     );
-    assert!(matches!(
-        &incident.subject,
-        Subject::Monitor(facts) if facts.name == "export" && facts.labels["tier"] == "1"
-    ));
+    assert_matches!(&incident.subject,
+        Subject::Monitor(facts) if facts.name == "export" && facts.labels["tier"] == "1");
 }

@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -295,7 +296,7 @@ fn a_permanent_failure_is_not_retried_and_is_copied_to_the_fallback() {
         fixture.state(1),
         &OutboxEntryState::Dead("no such mailbox".to_owned())
     );
-    assert!(matches!(fixture.reports[..], [Report::Failing { .. }]));
+    assert_matches!(fixture.reports[..], [Report::Failing { .. }]);
     let copy = fixture.stored[&COPY].clone();
     assert_eq!(copy.purpose, Purpose::Fallback(channel_id(A)));
     assert_eq!(copy.body, "incident.opened 1");
@@ -320,7 +321,7 @@ fn a_rejected_entry_is_copied_immediately_and_retried_for_a_day() {
     }
     while fixture.wait(60) != [1] {}
     fixture.deliver(1);
-    assert!(matches!(fixture.state(1), OutboxEntryState::Sent(_)));
+    assert_matches!(fixture.state(1), OutboxEntryState::Sent(_));
 }
 
 #[test]
@@ -451,8 +452,8 @@ fn a_gone_endpoint_disables_the_channel() {
         fixture.finish(1, DeliveryOutcome::of_status(410, None)),
         [COPY]
     );
-    assert!(matches!(fixture.reports[0], Report::Disable { .. }));
-    assert!(matches!(fixture.state(1), OutboxEntryState::Dead(_)));
+    assert_matches!(fixture.reports[0], Report::Disable { .. });
+    assert_matches!(fixture.state(1), OutboxEntryState::Dead(_));
 }
 
 #[test]

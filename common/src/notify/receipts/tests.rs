@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use crate::incident::TransitionKind::{
     Acknowledged, Flapping, Narrowed, Opened, Resolved, Widened,
@@ -49,7 +51,7 @@ fn a_repaired_channel_receives_the_page_that_it_missed_once() {
         });
         assert!(first.state == OutboxEntryState::Pending && !first.is_waiting());
         assert_eq!(first.event, event);
-        assert!(matches!(second.state, OutboxEntryState::Suppressed(_)));
+        assert_matches!(second.state, OutboxEntryState::Suppressed(_));
     }
 }
 

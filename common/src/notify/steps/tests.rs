@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use proptest::prelude::*;
 use vigilmon_model::outcome::ReasonCode;
 
@@ -237,7 +239,7 @@ fn narrowing_keeps_the_escalation_timer_of_regional_routes() {
     let (early, late) = (START + MINUTE, START + 5 * MINUTE);
     assert_eq!(lines, [(2, 1, late), (3, 1, early), (2, 2, late)]);
     let global_step = fixture.fire(1, early);
-    assert!(matches!(global_step.state, OutboxEntryState::Suppressed(_)));
+    assert_matches!(global_step.state, OutboxEntryState::Suppressed(_));
     assert!(!fixture.fire(2, late).is_waiting());
 }
 

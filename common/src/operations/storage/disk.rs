@@ -173,6 +173,8 @@ fn compare(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -221,7 +223,7 @@ mod tests {
     #[test]
     fn the_incident_opens_below_ten_percent_and_is_resolved_at_twelve() {
         let level = |megabytes| MinFree::default().evaluate(free(megabytes), UNREPORTED);
-        assert!(matches!(level(99), Level::Low(text) if text.contains("99 MB (9%)")));
+        assert_matches!(level(99), Level::Low(text) if text.contains("99 MB (9%)"));
         assert_eq!(level(100), Level::Marginal);
         assert_eq!(level(119), Level::Marginal);
         assert_eq!(level(120), Level::Sufficient);
@@ -235,7 +237,7 @@ mod tests {
         };
         for min in [MinFree::default(), MinFree::Bytes(1)] {
             let level = min.evaluate(free(900), inodes);
-            assert!(matches!(level, Level::Low(text) if text.contains("5 inodes (5%)")));
+            assert_matches!(level, Level::Low(text) if text.contains("5 inodes (5%)"));
         }
         for min in [MinFree::Percent(0), MinFree::Bytes(0)] {
             assert_eq!(min.evaluate(free(0), inodes), Level::Sufficient);
@@ -250,8 +252,8 @@ mod tests {
         };
         let level = |min: &str| min.parse::<MinFree>().unwrap().evaluate(huge, UNREPORTED);
         assert_eq!(level("20GB"), Level::Sufficient);
-        assert!(matches!(level("40 gb"), Level::Low(_)));
-        assert!(matches!(level("10%"), Level::Low(_)));
+        assert_matches!(level("40 gb"), Level::Low(_));
+        assert_matches!(level("10%"), Level::Low(_));
     }
 
     #[test]

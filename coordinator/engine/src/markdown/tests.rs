@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use proptest::prelude::*;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::post_text;
@@ -138,10 +140,7 @@ fn checked_text(html: &str) -> String {
             assert_eq!(open.pop(), Some(name));
         } else if let Some(link) = tag.strip_prefix("a href=\"") {
             let (url, attributes) = link.split_once('"').unwrap();
-            assert!(matches!(
-                url.split_once(':'),
-                Some(("http" | "https" | "mailto", _))
-            ));
+            assert_matches!(url.split_once(':'), Some(("http" | "https" | "mailto", _)));
             assert!(attributes == REL && !open.contains(&"a"));
             open.push("a");
         } else if let Some(value) = tag.strip_prefix("li value=") {

@@ -1,5 +1,6 @@
 //! Authentication and authorization.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use prost::Message;
@@ -25,10 +26,7 @@ async fn a_token_cannot_have_the_name_of_a_built_in_actor() {
             .engine
             .create_api_token(actor, NewApiToken::admin(name));
         let rejected = created.await.unwrap_err();
-        assert!(
-            matches!(rejected, CommandError::Exists { .. }),
-            "{rejected}"
-        );
+        assert_matches!(rejected, CommandError::Exists { .. }, "{rejected}");
     }
     fixture.stop().await;
 }

@@ -3,6 +3,7 @@
 //! The test binary runs itself as a child process that commits and prints each acknowledgment. The
 //! store must then reopen with a prefix of its commits that includes every acknowledged one.
 
+use std::assert_matches;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -168,9 +169,9 @@ async fn the_child_commits_until_it_cannot() {
         println!("refused {error}");
     }
     let again = state.commit(Vec::new()).await;
-    assert!(matches!(again, Err(StoreError::Failed { .. })), "{again:?}");
+    assert_matches!(again, Err(StoreError::Failed { .. }));
     let again = history.append(&group_of(1)).await;
-    assert!(matches!(again, Err(StoreError::Failed { .. })), "{again:?}");
+    assert_matches!(again, Err(StoreError::Failed { .. }));
     println!("refused everything");
 }
 

@@ -1,5 +1,6 @@
 //! Tests of creating, identifying and locking the data directory.
 
+use std::assert_matches;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
@@ -24,7 +25,7 @@ fn an_unrelated_directory_is_rejected_and_left_unchanged() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("thesis.tex"), "x").unwrap();
     let error = DataDir::open(directory.path()).unwrap_err();
-    assert!(matches!(error, DataDirError::Foreign { .. }));
+    assert_matches!(error, DataDirError::Foreign { .. });
     let text = error.to_string();
     assert!(text.contains(directory.path().to_str().unwrap()), "{text}");
     assert!(
@@ -51,7 +52,7 @@ fn a_locked_directory_is_rejected_until_released() {
     let directory = tempfile::tempdir().unwrap();
     let first = DataDir::open(directory.path()).unwrap();
     let second = DataDir::open(directory.path()).unwrap_err();
-    assert!(matches!(second, DataDirError::InUse { .. }), "{second}");
+    assert_matches!(second, DataDirError::InUse { .. }, "{second}");
     drop(first);
     DataDir::open(directory.path()).unwrap();
 }

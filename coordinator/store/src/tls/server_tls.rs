@@ -222,6 +222,8 @@ impl ResolvesServerCert for ServerTls {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn self_signed(name: &str) -> rcgen::CertifiedKey<rcgen::KeyPair> {
@@ -269,10 +271,7 @@ mod tests {
         std::fs::write(&other, b.signing_key.serialize_pem()).unwrap();
         Certificate::read(&cert, &key).unwrap();
         let mismatch = Certificate::read(&cert, &other).unwrap_err();
-        assert!(
-            matches!(mismatch, CertificateError::KeyMismatch { .. }),
-            "{mismatch}"
-        );
+        assert_matches!(mismatch, CertificateError::KeyMismatch { .. }, "{mismatch}");
         assert!(mismatch.to_string().contains("other.pem"), "{mismatch}");
         assert!(Certificate::read(&cert, &cert).unwrap_err().is_of_key());
         assert!(!Certificate::read(&key, &key).unwrap_err().is_of_key());

@@ -177,6 +177,8 @@ fn spelling(name: &HeaderName) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 
     use super::*;
@@ -236,6 +238,6 @@ mod tests {
     async fn a_failed_write_is_reported_if_there_is_no_response() {
         let (mut connection, _) = post();
         let error = connection.head(&mut false).await.unwrap_err();
-        assert!(matches!(error, Error::Io(error) if error.kind() == io::ErrorKind::BrokenPipe));
+        assert_matches!(error, Error::Io(error) if error.kind() == io::ErrorKind::BrokenPipe);
     }
 }

@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::time::Duration;
 
 use vigilmon_model::address::AddressPolicy;
@@ -128,7 +129,7 @@ async fn a_slow_response_is_degraded_without_a_body_excerpt() {
         ..HttpDraft::default()
     };
     let checked = check(&format!("http://{address}/"), http).await;
-    assert!(matches!(&checked.outcome, Outcome::Degraded(r) if r.code == ReasonCode::Latency));
+    assert_matches!(&checked.outcome, Outcome::Degraded(r) if r.code == ReasonCode::Latency);
     assert_eq!(checked.observation.unwrap().body_excerpt, "");
 }
 

@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::{Arc, Mutex};
@@ -190,8 +191,9 @@ async fn a_server_without_tls_fails_the_handshake() {
     let closing = serve(drop);
     let checked = check(&format!("https://{closing}/"), HttpDraft::default()).await;
     let (code, text) = down(&checked);
-    assert!(
-        matches!(code, ReasonCode::TlsHandshake | ReasonCode::TcpReset),
+    assert_matches!(
+        code,
+        ReasonCode::TlsHandshake | ReasonCode::TcpReset,
         "{text}"
     );
     assert!(text.ends_with("during the TLS handshake"), "{text}");

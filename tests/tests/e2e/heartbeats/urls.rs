@@ -1,5 +1,7 @@
 //! Ping URLs: rotation, slugs, POST-only and paused heartbeats, and the ping history.
 
+use std::assert_matches;
+
 use http::{HeaderMap, Method};
 use vigilmon_tests::background::{self, ask, send};
 use vigilmon_tests::up::Options;
@@ -262,7 +264,7 @@ fn the_requests_of_healthchecks_clients_are_accepted_and_their_bodies_are_logs()
         let url = fixture.up.url(&format!("/ping/{path}"));
         let output = br#"{"success":0,"failed":0}"#;
         let response = background::post(&url, &HeaderMap::new(), output).unwrap();
-        assert!(matches!(response.status, 200 | 201), "{path}");
+        assert_matches!(response.status, 200 | 201, "{path}");
     };
     for handle in [
         UUID.to_owned(),

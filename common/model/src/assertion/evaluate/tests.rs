@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use crate::monitor::{HttpDraft, MonitorDraft, ValidationContext};
 
@@ -335,7 +337,7 @@ fn latency_degrades_before_it_fails() {
     let text = |outcome: &Outcome| outcome.reason().unwrap().text.clone();
     assert_eq!(after(1000), Outcome::Up);
     let (warning, critical, failed) = (after(1400), after(3100), after(5200));
-    assert!(matches!(&warning, Outcome::Degraded(r) if r.code == ReasonCode::Latency));
+    assert_matches!(&warning, Outcome::Degraded(r) if r.code == ReasonCode::Latency);
     assert_eq!(text(&warning), "took 1.40 s, exceeding 1s (warning)");
     assert_eq!(text(&critical), "took 3.10 s, exceeding 3s (critical)");
     assert!(failed.is_down());

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use proptest::prelude::*;
 use serde_json::json;
 
@@ -181,31 +183,16 @@ fn the_last_operator_outside_brackets_and_quotes_splits() {
 #[test]
 fn a_malformed_assertion_gets_a_specific_error() {
     let refused = |text: &str| JsonAssertion::parse(text).unwrap_err();
-    assert!(matches!(refused(""), InvalidJsonAssertion::NoOperator(_)));
-    assert!(matches!(
-        refused("$.status"),
-        InvalidJsonAssertion::NoOperator(_)
-    ));
-    assert!(matches!(
-        refused("$.status == ok"),
-        InvalidJsonAssertion::Value(_)
-    ));
-    assert!(matches!(
-        refused("$.status =="),
-        InvalidJsonAssertion::NoValue(_)
-    ));
-    assert!(matches!(
-        refused("status == 1"),
-        InvalidJsonAssertion::Path(..)
-    ));
-    assert!(matches!(
-        refused("$.[ == 1"),
-        InvalidJsonAssertion::NoOperator(_)
-    ));
-    assert!(matches!(
+    assert_matches!(refused(""), InvalidJsonAssertion::NoOperator(_));
+    assert_matches!(refused("$.status"), InvalidJsonAssertion::NoOperator(_));
+    assert_matches!(refused("$.status == ok"), InvalidJsonAssertion::Value(_));
+    assert_matches!(refused("$.status =="), InvalidJsonAssertion::NoValue(_));
+    assert_matches!(refused("status == 1"), InvalidJsonAssertion::Path(..));
+    assert_matches!(refused("$.[ == 1"), InvalidJsonAssertion::NoOperator(_));
+    assert_matches!(
         refused("$.a exists 1"),
         InvalidJsonAssertion::ValueAfterExists(_)
-    ));
+    );
     assert_eq!(refused(&"x".repeat(5000)), InvalidJsonAssertion::TooLong);
     assert!(
         refused("$.status == ok")
@@ -248,11 +235,9 @@ fn expensive_paths_are_rejected() {
     ];
     for path in costly {
         let rejected = JsonAssertion::parse(&format!("{path} == 1")).unwrap_err();
-        assert!(
-            matches!(
-                rejected,
-                InvalidJsonAssertion::Rejected(RejectedPath::TooCostly(_))
-            ),
+        assert_matches!(
+            rejected,
+            InvalidJsonAssertion::Rejected(RejectedPath::TooCostly(_)),
             "{path}: {rejected}"
         );
     }

@@ -1,5 +1,7 @@
 //! Tests that drive the agent's session one input at a time.
 
+use std::assert_matches;
+
 use super::*;
 use crate::outcome::Outcome;
 use crate::result::Run;
@@ -52,7 +54,7 @@ impl Fixture {
         // An input since the disconnect may already have started the connection attempt.
         self.on(Input::Tick, now);
         let hello = self.on(Input::Connected, now);
-        assert!(matches!(hello[..], [Effect::Send(AgentMessage::Hello(_))]));
+        assert_matches!(hello[..], [Effect::Send(AgentMessage::Hello(_))]);
         self.receive(CoordinatorMessage::Welcome(welcome), now)
     }
 

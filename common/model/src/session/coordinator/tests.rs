@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use crate::outcome::Outcome;
 use crate::session::messages::{PROTOCOLS, ResultRejectionReason, Waiting};
@@ -175,10 +177,10 @@ fn a_lost_delta_is_detected_at_the_second_keepalive() {
     let mut fixture = Fixture::connected();
     let after = [assigned(1, 2), assigned(2, 1)];
     let delta = delta(10, &after[..1], &[], &after);
-    assert!(matches!(
+    assert_matches!(
         fixture.on(Input::Delta(delta), at(1))[..],
         [Effect::Send(CoordinatorMessage::Delta(_))]
-    ));
+    );
     let before = position(10, &initial_monitors());
     assert!(
         !fixture
@@ -515,10 +517,10 @@ fn three_missed_keepalives_end_the_session() {
     let mut fixture = Fixture::connected();
     for now in [5, 10] {
         let effects = fixture.on(Input::Tick, at(now));
-        assert!(matches!(
+        assert_matches!(
             effects[..],
             [Effect::Send(CoordinatorMessage::Keepalive { .. })]
-        ));
+        );
     }
     assert_eq!(
         closed(&fixture.on(Input::Tick, at(15))),

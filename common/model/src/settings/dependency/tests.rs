@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
@@ -159,7 +161,7 @@ fn large_and_dense_graphs_are_validated_without_enumerating_paths() {
     }
     assert!(graph.violations(&all).is_empty());
     let violation = graph.check_edit(id(0), &[id(10_000)]);
-    assert!(matches!(violation, Some(Violation::TooDeep(_))));
+    assert_matches!(violation, Some(Violation::TooDeep(_)));
 
     chain(&mut graph, 0..10_000);
     assert_eq!(graph.violations(&all).len(), 1);

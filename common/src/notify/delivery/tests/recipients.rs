@@ -1,5 +1,7 @@
 //! Tests channels in which only some recipients accept a notification.
 
+use std::assert_matches;
+
 use super::*;
 
 fn rejection(receiver: &str, kind: FailureKind, text: &str) -> RejectedRecipient {
@@ -117,7 +119,7 @@ fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
         ),
         [FIRST_CREATED]
     );
-    assert!(matches!(fixture.state(1), OutboxEntryState::Dead(_)));
+    assert_matches!(fixture.state(1), OutboxEntryState::Dead(_));
     let copy = &fixture.stored[&FIRST_CREATED];
     assert_eq!(copy.purpose, Purpose::Fallback(channel_id(A)));
     assert_eq!(

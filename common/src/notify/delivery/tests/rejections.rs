@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use crate::notify::channel::{Channel, ChannelKind, Sealed};
 use crate::notify::plan::channel_test_entry;
@@ -45,7 +47,7 @@ fn repeated_4xx_responses_back_off_the_whole_channel() {
         assert!((9..=20).contains(&first), "{status}: {first}");
         respond(&mut fixture, Vec::new(), status, 1_800);
         assert_eq!(respond(&mut fixture, Vec::new(), status, 3_600), 12);
-        assert!(matches!(fixture.reports[..], [Report::Failing { .. }]));
+        assert_matches!(fixture.reports[..], [Report::Failing { .. }]);
     }
 }
 

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 
 fn report(id: u64, channel: u8) -> OutboxEntry {
@@ -43,8 +45,6 @@ fn an_abandoned_report_makes_its_channel_failing_until_the_next_delivery() {
     assert_eq!(fixture.finish(1, permanent_failure()), NONE);
     fixture.add(vec![report(2, A)]);
     fixture.deliver(2);
-    assert!(matches!(
-        &fixture.reports[..],
-        [Report::Failing { error, .. }, Report::Working { .. }] if error == "no such mailbox"
-    ));
+    assert_matches!(&fixture.reports[..],
+        [Report::Failing { error, .. }, Report::Working { .. }] if error == "no such mailbox");
 }

@@ -1,5 +1,7 @@
 //! Tests how the outbox defers escalation steps and applies their owner's decision.
 
+use std::assert_matches;
+
 use super::*;
 
 /// An escalation step to `B` that is due in `after` seconds.
@@ -132,7 +134,7 @@ fn a_dispatched_step_is_not_superseded() {
     fixture.add(vec![step_entry(2, 1, 2, 120)]);
     assert_eq!(fixture.state(1), &OutboxEntryState::Pending);
     fixture.add(vec![suppressed(step)]);
-    assert!(matches!(fixture.state(1), OutboxEntryState::Suppressed(_)));
+    assert_matches!(fixture.state(1), OutboxEntryState::Suppressed(_));
     assert_eq!(fixture.dispatched_after(60), [2]);
 }
 
@@ -153,7 +155,7 @@ fn a_restart_dispatches_waiting_steps_again_and_settles_decided_ones() {
     fixture.dispatched.clear();
     assert_eq!(fixture.restart(), [3]);
     assert_eq!(ids(fixture.dispatched.clone()), [1]);
-    assert!(matches!(fixture.state(2), OutboxEntryState::Suppressed(_)));
+    assert_matches!(fixture.state(2), OutboxEntryState::Suppressed(_));
 }
 
 #[test]

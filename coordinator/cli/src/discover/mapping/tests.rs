@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::path::Path;
 
 use jiff::Timestamp;
@@ -176,7 +177,7 @@ fn annotations_override_defaults_key_by_key() {
     let Some(Kind::Check(check)) = monitor(&tcp[0]).kind else {
         unreachable!("{tcp:?}");
     };
-    assert!(matches!(&check.kind, Some(v1::check_kind::Kind::Tcp(tcp)) if tcp.send == "x"));
+    assert_matches!(&check.kind, Some(v1::check_kind::Kind::Tcp(tcp)) if tcp.send == "x");
 }
 
 #[test]
@@ -273,7 +274,7 @@ fn a_cron_job_keeps_its_schedule_and_time_zone() {
     assert!(cron.paused() && cron.alarm_before_first_ping);
     assert_eq!(cron.depends_on, ["discovery-prod"]);
     let every = heartbeat("@every 1.5h");
-    assert!(matches!(every.schedule, Some(Schedule::Every(it)) if it.seconds == 5400));
+    assert_matches!(every.schedule, Some(Schedule::Every(it)) if it.seconds == 5400);
     assert_eq!(every.grace.unwrap().seconds, 600);
 }
 
@@ -322,7 +323,7 @@ fn a_container_behind_a_shorter_prefix_shares_a_heartbeat_with_its_replicas() {
         .unwrap();
     assert_eq!(heartbeat.notify, ["chat"]);
     assert_eq!(heartbeat.labels["team"], "web");
-    assert!(matches!(heartbeat.schedule, Some(Schedule::Every(it)) if it.seconds == 180));
+    assert_matches!(heartbeat.schedule, Some(Schedule::Every(it)) if it.seconds == 180);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Accounts on the whole engine: the rules that involve projects, tokens, the clock and the store.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use vigilmon_common::account::{AccountError, Email, Identity, Invitee, MemberRole};
@@ -143,7 +144,7 @@ async fn invitations_and_single_sign_on_share_the_member_quota() {
         let roles = vec![(project.id, MemberRole::Viewer)];
         acme.create_account_from_identity(email(name), identity, roles)
     };
-    assert!(matches!(join("late").await, Err(AccountError::Limit(_))));
+    assert_matches!(join("late").await, Err(AccountError::Limit(_)));
     join("user2").await.unwrap();
     assert!(acme.is_member("User2@example.com") && !acme.is_member("user3@example.com"));
     fixture.stop().await;

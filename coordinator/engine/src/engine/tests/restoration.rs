@@ -1,5 +1,6 @@
 //! Restores removed monitors and heartbeats, and keeps removal records and changes within their limits.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use vigilmon_common::heartbeat::{HeartbeatDraft, HeartbeatStatus, Signal};
@@ -170,10 +171,7 @@ async fn a_restored_monitor_keeps_its_outage_and_its_absence_is_unobserved() {
         world.observe(secs(120), &[down(), down(), down()]).await;
         let open = world.fixture.engine.incidents(true);
         let open = Vec::from_iter(open.iter().filter(|it| it.scope == Scope::Global));
-        assert!(
-            matches!(open[..], [it] if it.id != first.id),
-            "{interruption:?}: {open:?}"
-        );
+        assert_matches!(open[..], [it] if it.id != first.id, "{interruption:?}: {open:?}");
         assert_eq!(
             world
                 .fixture
@@ -265,10 +263,7 @@ async fn a_plan_conflicts_if_its_removal_record_has_expired() {
     let plan = plan(engine, &desired, &extras);
     world.fixture.clock.advance(RETENTION);
     let applied = engine.apply(by(), plan, extras).await;
-    assert!(
-        matches!(applied, Err(CommandError::Conflict { .. })),
-        "{applied:?}"
-    );
+    assert_matches!(applied, Err(CommandError::Conflict { .. }));
     world.fixture.stop().await;
 }
 

@@ -1,5 +1,7 @@
 //! Rotations on the whole engine: handoffs, overrides and references.
 
+use std::assert_matches;
+
 use vigilmon_common::heartbeat::Signal;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
@@ -305,7 +307,7 @@ async fn an_override_survives_a_restart_and_protects_its_channel_until_it_ends()
         .await
         .unwrap();
     let again = fixture.engine.delete_override(by(), primary, 2).await;
-    assert!(matches!(again, Err(CommandError::NotFound { .. })));
+    assert_matches!(again, Err(CommandError::NotFound { .. }));
 
     let fixture = fixture.crash_and_restart(secs(1)).await;
     fixture.dispatch_due().await;
@@ -360,20 +362,14 @@ async fn references_that_became_invalid_are_rejected_by_the_owner() {
         cover(&fixture, primary, primary).await.map(drop),
     ];
     for result in rejected {
-        assert!(
-            matches!(result, Err(CommandError::Invalid(_))),
-            "{result:?}"
-        );
+        assert_matches!(result, Err(CommandError::Invalid(_)));
     }
     let refused = [
         fixture.engine.remove_channel(by(), "second").await,
         cover(&fixture, first.id, second.id).await.map(drop),
     ];
     for result in refused {
-        assert!(
-            matches!(result, Err(CommandError::Rejected { .. })),
-            "{result:?}"
-        );
+        assert_matches!(result, Err(CommandError::Rejected { .. }));
     }
     fixture.stop().await;
 }

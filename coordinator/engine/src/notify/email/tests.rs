@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use vigilmon_common::notify::body::Body;
@@ -137,10 +138,10 @@ async fn recipients_rejected_for_different_reasons_are_all_listed() {
     let sent = send(&relay).await;
     let text = "ops@example.com: 550 no such mailbox; on-call@example.com: 452 mailbox full";
     assert_eq!(sent.detail, text);
-    assert!(matches!(
+    assert_matches!(
         sent.outcome,
         DeliveryOutcome::ByReceiver { reached: false, .. }
-    ));
+    );
     assert!(relay.received().is_empty());
 }
 
@@ -162,10 +163,7 @@ async fn a_single_recipient_entry_goes_only_to_that_recipient_unless_removed() {
     let sent = mailer
         .send(&to[1..], std::slice::from_ref(&entry), &message)
         .await;
-    assert!(
-        matches!(sent.outcome, DeliveryOutcome::Withheld(_)),
-        "{sent:?}"
-    );
+    assert_matches!(sent.outcome, DeliveryOutcome::Withheld(_), "{sent:?}");
     entry.recipients.only = None;
     entry.recipients.without = vec!["a@example.com".to_owned()];
     mailer
@@ -175,10 +173,7 @@ async fn a_single_recipient_entry_goes_only_to_that_recipient_unless_removed() {
     let sent = mailer
         .send(&to[..1], std::slice::from_ref(&entry), &message)
         .await;
-    assert!(
-        matches!(sent.outcome, DeliveryOutcome::Withheld(_)),
-        "{sent:?}"
-    );
+    assert_matches!(sent.outcome, DeliveryOutcome::Withheld(_), "{sent:?}");
 }
 
 #[tokio::test]
@@ -222,10 +217,7 @@ async fn plaintext_is_used_only_if_configured() {
             &message,
         )
         .await;
-    assert!(
-        matches!(sent.outcome, DeliveryOutcome::Failed(_)),
-        "{sent:?}"
-    );
+    assert_matches!(sent.outcome, DeliveryOutcome::Failed(_), "{sent:?}");
     assert!(relay.received().is_empty());
 }
 

@@ -1,5 +1,7 @@
 //! Live and backfilled results from agents.
 
+use std::assert_matches;
+
 use super::*;
 
 #[tokio::test]
@@ -46,7 +48,7 @@ async fn the_first_failing_result_makes_the_other_regions_check_now() {
             _ => None,
         })
         .await;
-    assert!(matches!(target, Target::Monitor { monitor: of, .. } if of == monitor));
+    assert_matches!(target, Target::Monitor { monitor: of, .. } if of == monitor);
 }
 
 async fn backfill(agent: &mut Agent, welcome: &Welcome, results: Vec<CheckResult>) -> v1::Ack {

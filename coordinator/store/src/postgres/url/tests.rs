@@ -1,5 +1,7 @@
 //! Tests of database URL parsing, with URLs as users paste them.
 
+use std::assert_matches;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -71,16 +73,16 @@ fn libpq_parameters_are_accepted_unless_they_cannot_be_honored() {
         "keepalives=1&keepalives_idle=30&keepalives_interval=5&keepalives_count=3",
         "tcp_user_timeout=1000",
     ] {
-        assert!(matches!(
+        assert_matches!(
             with(query).unwrap().servers[0].tls.requirement,
             Requirement::Prefer
-        ));
+        );
     }
     for query in ["ssl=true", "sslnegotiation=direct"] {
-        assert!(matches!(
+        assert_matches!(
             with(query).unwrap().servers[0].tls.requirement,
             Requirement::Require
-        ));
+        );
     }
     for (query, problem) in [
         ("gssencmode=require", "`require`"),

@@ -57,6 +57,8 @@ fn is_monitor(key: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use vigilmon_common::id::Epoch;
 
     use super::*;
@@ -82,6 +84,6 @@ mod tests {
 
         entries[0].1.clear();
         let unreadable = read_in_parallel(entries, &Plain).unwrap_err();
-        assert!(matches!(unreadable, StoreError::Unreadable { .. }));
+        assert_matches!(unreadable, StoreError::Unreadable { .. });
     }
 }

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use http::HeaderValue;
 use proptest::prelude::*;
 use vigilmon_model::monitor::HttpDraft;
@@ -99,7 +101,7 @@ fn normalized_utf_8_is_not_copied() {
     for body in ["{\"status\": \"ok\"}", "Störung"] {
         for content_type in ["", "text/html; charset=utf-8", "text/html; charset=latin1"] {
             let text = decode(&with_content_type(content_type), body.as_bytes());
-            assert!(matches!(text, Cow::Borrowed(_)), "{content_type}");
+            assert_matches!(text, Cow::Borrowed(_), "{content_type}");
         }
     }
 }
@@ -132,7 +134,7 @@ fn body_and_expected_text_are_both_normalized() {
         contains: list(&["Störung"]),
         ..HttpDraft::default()
     });
-    assert!(matches!(composed_spec(&usual), Cow::Borrowed(_)));
+    assert_matches!(composed_spec(&usual), Cow::Borrowed(_));
 }
 
 #[test]

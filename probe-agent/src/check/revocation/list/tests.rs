@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
 
 use super::*;
@@ -109,9 +111,6 @@ fn a_delta_list_an_indirect_list_and_a_list_with_a_malformed_entry_are_discarded
         ),
         content(&[&revoked, &der(SEQUENCE, &[&[2, 1, 9]])], &number),
     ] {
-        assert!(matches!(
-            search(&content, 0),
-            Err(InvalidList::Malformed(_))
-        ));
+        assert_matches!(search(&content, 0), Err(InvalidList::Malformed(_)));
     }
 }

@@ -1,5 +1,6 @@
 //! Access control and rate limits of the REST API.
 
+use std::assert_matches;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
@@ -93,7 +94,7 @@ fn access_is_decided_before_the_body_is_read() {
     let rejected = limited.get("/regions");
     rejected.error(429);
     let seconds = rejected.headers["retry-after"].to_str().unwrap().parse();
-    assert!(matches!(seconds, Ok(1..=60_u8)), "{seconds:?}");
+    assert_matches!(seconds, Ok(1..=60_u8));
     viewer.get("/regions").data(200);
     let bearer = format!("Bearer {}", admin.token());
     let headers = [("authorization", bearer.as_str())];

@@ -1,5 +1,6 @@
 //! Migration to PostgreSQL and back, as described in `docs/operations/high-availability.md`.
 
+use std::assert_matches;
 use std::path::Path;
 
 use rustix::process::Signal;
@@ -26,10 +27,7 @@ fn digest(output: &str) -> &str {
         .lines()
         .filter_map(|line| line.strip_prefix("  digest "))
         .collect();
-    assert!(
-        matches!(digests[..], [source, target] if source == target),
-        "{output}"
-    );
+    assert_matches!(digests[..], [source, target] if source == target, "{output}");
     digests[0]
 }
 

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -64,7 +66,7 @@ fn a_secret_is_masked_wherever_the_excerpt_truncates_it() {
             let padding = ".".repeat(EXCERPT_MAX - kept);
             let masked = excerpt(&secrets, &format!("{padding}{spelling} and more"));
             let rest = masked.trim_start_matches('.');
-            assert!(matches!(rest, "" | "…"), "{spelling} at {kept}: {rest}");
+            assert_matches!(rest, "" | "…", "{spelling} at {kept}: {rest}");
         }
     }
 }

@@ -164,6 +164,8 @@ impl Eq for TokenCache {}
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
@@ -220,7 +222,7 @@ mod tests {
             &oversized,
         ];
         for body in invalid {
-            assert!(matches!(parse(200, body), TokenError::Invalid(_)), "{body}");
+            assert_matches!(parse(200, body), TokenError::Invalid(_), "{body}");
         }
     }
 

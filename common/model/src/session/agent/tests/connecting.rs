@@ -1,5 +1,7 @@
 //! Reconnection backoff and connection timeouts.
 
+use std::assert_matches;
+
 use super::*;
 
 #[test]
@@ -73,10 +75,7 @@ fn a_rejected_agent_does_not_retry_immediately() {
 fn the_agent_disconnects_after_missed_keepalives() {
     let mut fixture = Fixture::connected();
     let keepalive = fixture.on(Input::Tick, at(5));
-    assert!(matches!(
-        &keepalive[..],
-        [Effect::Send(AgentMessage::Keepalive(_))]
-    ));
+    assert_matches!(&keepalive[..], [Effect::Send(AgentMessage::Keepalive(_))]);
     fixture.receive(CoordinatorMessage::Keepalive { clock: at(6) }, at(6));
     assert!(
         !fixture

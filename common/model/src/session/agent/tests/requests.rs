@@ -1,5 +1,7 @@
 //! Requests for on-demand checks and vote summaries.
 
+use std::assert_matches;
+
 use super::*;
 
 fn check_now(revision: u64, delay: Duration) -> CheckNow {
@@ -42,7 +44,7 @@ fn a_request_is_deferred_until_its_revision_arrives() {
     let after = [assigned(1, 2), assigned(2, 1)];
     let delta = delta(10, &after[..1], &[], &after);
     let effects = fixture.receive(CoordinatorMessage::Delta(delta), at(2));
-    assert!(matches!(&effects[..], [Effect::Apply(_), Effect::Run(run)] if run.first_at == at(2)));
+    assert_matches!(&effects[..], [Effect::Apply(_), Effect::Run(run)] if run.first_at == at(2));
 }
 
 #[test]
@@ -51,13 +53,13 @@ fn a_waiting_caller_gets_an_error_if_the_check_cannot_run() {
     request.returns_results = true;
     request.target = Target::Inline(None);
     let effects = Fixture::connected().receive(CoordinatorMessage::CheckNow(request), at(1));
-    assert!(matches!(
+    assert_matches!(
         &effects[..],
         [Effect::Send(AgentMessage::CheckResponse {
             nonce: 7,
             response: Err(_)
         })]
-    ));
+    );
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Restoring saved state, and the schedule for saving it.
 
+use std::assert_matches;
+
 use super::*;
 use crate::session::assignment::Reject;
 
@@ -101,7 +103,7 @@ fn a_restored_agent_requests_a_snapshot_and_still_reports_its_denied_monitors() 
     let rejects = vec![denied.clone()];
     fixture.on(Input::Applied { position, rejects }, at(10));
     let hello = fixture.on(Input::Connected, at(11));
-    assert!(matches!(&hello[..], [Effect::Send(AgentMessage::Hello(h))] if h.have.is_none()));
+    assert_matches!(&hello[..], [Effect::Send(AgentMessage::Hello(h))] if h.have.is_none());
     let resume = CoordinatorMessage::Welcome(welcome(Sync::Resume, 4096));
     assert!(requests_snapshot(&fixture.receive(resume, at(11))));
     let effects = fixture.assign(&[assigned(1, 1)], at(11));

@@ -1,5 +1,7 @@
 //! User commands on heartbeats and manual actions on their incidents.
 
+use std::assert_matches;
+
 use vigilmon_common::heartbeat::HeartbeatDraft;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::Subject;
@@ -88,7 +90,7 @@ async fn a_rename_keeps_everything_but_the_name() {
         .engine
         .update_heartbeat(by(), "weekly", Some(1), |_| Ok(named("x")), None, None)
         .await;
-    assert!(matches!(stale.unwrap_err(), CommandError::Conflict { .. }));
+    assert_matches!(stale.unwrap_err(), CommandError::Conflict { .. });
     fixture.pass(secs(32)).await;
     let Subject::Monitor(facts) = &fixture.only_incident().subject else {
         panic!("expected a heartbeat incident")
@@ -230,7 +232,7 @@ async fn a_replaced_token_stays_valid_for_its_overlap_despite_another_rotation()
     let stored = fixture.engine.heartbeat("nightly").unwrap();
     assert_eq!(stored.tokens.len(), 1);
     let long = rotate("sixth", Some(OVERLAP_MAX + secs(1))).await;
-    assert!(matches!(long.unwrap_err(), CommandError::Invalid(_)));
+    assert_matches!(long.unwrap_err(), CommandError::Invalid(_));
     let fixture = fixture.restart(secs(1)).await;
     assert_eq!(fixture.engine.find_ping("fifth"), target);
     fixture.stop().await;
@@ -269,10 +271,7 @@ async fn slug_pings_create_a_limited_number_of_heartbeats() {
         create(Actor::slug_ping(), n).await.unwrap();
     }
     let rejected = create(Actor::slug_ping(), 500).await.unwrap_err();
-    assert!(
-        matches!(rejected, CommandError::Rejected { .. }),
-        "{rejected}"
-    );
+    assert_matches!(rejected, CommandError::Rejected { .. }, "{rejected}");
     create(by(), 500).await.unwrap();
     for name in ["job-0", "job-1"] {
         fixture

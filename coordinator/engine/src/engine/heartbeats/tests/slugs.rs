@@ -1,5 +1,7 @@
 //! Resolution and uniqueness of heartbeat slugs.
 
+use std::assert_matches;
+
 use vigilmon_common::heartbeat::HeartbeatDraft;
 use vigilmon_common::name::Name;
 use vigilmon_store::{Change, PingKeyRecord, token};
@@ -76,7 +78,7 @@ async fn no_heartbeat_takes_the_slug_of_another() {
         "{edited}"
     );
     let same = rename(&fixture, "web", "db backup").await.unwrap_err();
-    assert!(matches!(same, CommandError::Exists { .. }), "{same}");
+    assert_matches!(same, CommandError::Exists { .. }, "{same}");
     assert_eq!(
         rename(&fixture, "db backup", "db.backup").await.unwrap(),
         "db.backup",

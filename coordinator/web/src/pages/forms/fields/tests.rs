@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use vigilmon_proto::keys::{CHANNEL, MONITOR, ROUTE, STATUS_PAGE};
 use vigilmon_proto::v1;
 
@@ -149,7 +151,7 @@ fn an_invalid_value_is_kept_and_reported_at_its_field() {
     let values = FormValues::from_pairs(pairs.to_vec());
     let mut problems = Problems::none();
     let spec = form.read(&values, None, &mut problems);
-    assert!(matches!(spec.kind, Some(v1::monitor_spec::Kind::Http(_))));
+    assert_matches!(spec.kind, Some(v1::monitor_spec::Kind::Http(_)));
     problems.add("http.json", "is wrong", "use --json '$.a == 1'");
     problems.add("spec", "is too long", "");
     let fields = form.fields(&values, &lists(), &problems);
