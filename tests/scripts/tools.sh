@@ -53,10 +53,7 @@ To install them with apt, without starting or enabling their services, run:
 # require_for PART...
 require_for() {
     local part tools=
-    for part; do
-        tools+=" ${system_tools[$part]-}"
-        [[ ! $part =~ ^(lint|e2e|deploy)$ ]] || require_node
-    done
+    for part; do tools+=" ${system_tools[$part]-}"; done
     # shellcheck disable=SC2086  # a list of words
     require $tools
 }
@@ -107,8 +104,8 @@ install_python() {
 }
 
 # Debian 12 has only Node.js 18, so --install does not provide it.
-require_node() {
-    is_installed npm || fail 'npm is not in PATH; install Node.js 26'
+has_node() {
+    is_installed npm && node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)'
 }
 
 install_node_packages() {
