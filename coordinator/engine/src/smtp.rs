@@ -39,10 +39,10 @@ impl Smtp {
     pub async fn takes_utf8(&self) -> Result<bool, String> {
         let sessions = Sessions::new(self.clone()).map_err(|error| error.to_string())?;
         let probe = async {
-            let session = sessions.open().await.map_err(|Failure { text, .. }| {
-                let cause = text.strip_prefix(CONNECTION_FAILED);
-                cause.map(str::to_owned).unwrap_or(text)
-            })?;
+            let session = sessions
+                .open()
+                .await
+                .map_err(|Failure { text, .. }| text.trim_prefix(CONNECTION_FAILED).to_owned())?;
             let supports_utf8 = session.supports_utf8();
             session.release().await;
             Ok(supports_utf8)

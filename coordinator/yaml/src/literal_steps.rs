@@ -53,8 +53,7 @@ impl LiteralSteps {
             let found = check::http_steps(root, &problems);
             for ((location, message), path) in found.problems.iter().zip(&found.paths) {
                 // The line replaces the path.
-                let short = message.strip_prefix(&format!("{path}: "));
-                problems.add(*location, short.unwrap_or(message));
+                problems.add(*location, message.trim_prefix(&format!("{path}: ")));
             }
         }
         Self {

@@ -84,7 +84,7 @@ fn an_invalid_key_file_is_rejected_and_not_overwritten() {
         fs::write(&path, text).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
         let error = SecretKey::open(directory.path()).unwrap_err();
-        assert_matches!(error, KeyError::Foreign { .. }, "{error}");
+        assert_matches!(error, KeyError::Foreign { .. });
         assert_eq!(fs::read_to_string(&path).unwrap(), text);
     }
 }

@@ -16,8 +16,7 @@ pub(super) fn convert(row: &Row, monitor: &mut Object, import: &mut Import) -> R
     if row.flag("retry_only_on_status_code_failure") && row.flag("maxretries") {
         monitor.warn("a failed JSON assertion is now retried like any other failure");
     }
-    let counted = query.strip_prefix("$count(");
-    let imported = match counted.and_then(|rest| rest.strip_suffix(')')) {
+    let imported = match query.strip_circumfix("$count(", ')') {
         Some(array) => count(array.trim(), operator, &expected, monitor),
         None => compare(&query, operator, &expected, monitor),
     };

@@ -171,7 +171,7 @@ async fn a_restored_monitor_keeps_its_outage_and_its_absence_is_unobserved() {
         world.observe(secs(120), &[down(), down(), down()]).await;
         let open = world.fixture.engine.incidents(true);
         let open = Vec::from_iter(open.iter().filter(|it| it.scope == Scope::Global));
-        assert_matches!(open[..], [it] if it.id != first.id, "{interruption:?}: {open:?}");
+        assert_matches!(open[..], [it] if it.id != first.id, "{interruption:?}");
         assert_eq!(
             world
                 .fixture

@@ -283,7 +283,7 @@ async fn an_open_incident_is_stored_once_and_loaded_with_its_monitor(fixture: &m
     let removal = Change::RemoveIncident(samples::incident_id(1));
     fixture.stores.state.commit(vec![removal]).await.unwrap();
     let error = fixture.stores.state.load().await.unwrap_err();
-    assert_matches!(error, StoreError::Unreadable { .. }, "{error}");
+    assert_matches!(error, StoreError::Unreadable { .. });
 }
 
 async fn heartbeat_records_persist_until_removed(fixture: &mut Fixture) {
@@ -371,5 +371,5 @@ async fn an_open_incident_is_loaded_with_its_heartbeat(fixture: &mut Fixture) {
     let removal = Change::RemoveIncident(samples::incident_id(1));
     fixture.stores.state.commit(vec![removal]).await.unwrap();
     let error = fixture.stores.state.load().await.unwrap_err();
-    assert_matches!(error, StoreError::Unreadable { .. }, "{error}");
+    assert_matches!(error, StoreError::Unreadable { .. });
 }

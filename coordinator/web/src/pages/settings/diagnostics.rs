@@ -98,8 +98,10 @@ impl Row {
             FindingLevel::Warn => (1, "degraded", "warning"),
             FindingLevel::Ok => (2, "up", "ok"),
         };
-        let incident = finding.remedy.strip_prefix("run `vigilmon incident show ");
-        let link = match incident.and_then(|rest| rest.strip_suffix('`')) {
+        let incident = finding
+            .remedy
+            .strip_circumfix("run `vigilmon incident show ", '`');
+        let link = match incident {
             Some(id) => Some(Link::to(format!("/incidents/{id}"), "View incident")),
             None if finding.check == "silences" && !finding.remedy.is_empty() => {
                 Some(Link::to("/alerts/silences", "View or end silences"))
