@@ -22,7 +22,7 @@ static QUEUE: OnceLock<Queue> = OnceLock::new();
 
 /// Libraries that are verbose at `info`, or that can log secrets below it: h2 quotes the URL of a
 /// malformed request, and tungstenite quotes messages. `lsm_tree::tree` warns about our
-/// deliberately small cache for each keyspace. A filter that names them overrides this.
+/// deliberately small cache for each keyspace. A filter that names a library overrides this.
 const LIBRARY_FILTER: &str =
     "fjall=warn,lsm_tree=warn,lsm_tree::tree=error,sled=warn,h2=info,tungstenite=info";
 

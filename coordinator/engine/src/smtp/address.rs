@@ -7,8 +7,8 @@ use lettre::Address;
 use lettre::message::Mailbox;
 use url::Host;
 
-/// Characters that RFC 5322 allows in a domain, but that lettre rejects because hostnames cannot have
-/// them. Internal domains can, and IDNA maps the last one to an underscore.
+/// Symbols that RFC 5322 allows in a domain, but lettre rejects. Internal domains sometimes contain
+/// them. IDNA maps the full-width `＿` to `_`.
 const DOMAIN_SYMBOLS: &str = "!#$%&'*+/=?^_`{|}~＿";
 
 /// Parses an address. Its domain can have a symbol wherever a hostname can have a hyphen.
@@ -23,6 +23,7 @@ pub fn parse(text: &str) -> Option<Address> {
 pub(super) fn parse_mailbox(text: &str) -> Option<Mailbox> {
     let (start, end) = text.rsplit_once('@')?;
     let Mailbox { name, email } = format!("{start}@{}", as_hostname(end)).parse().ok()?;
+    // `as_hostname` replaces characters one for one, so the original domain has the same length.
     let length = email.domain().chars().count();
     let domain = String::from_iter(end.trim_start().chars().take(length));
     Some(Mailbox::new(

@@ -20,7 +20,8 @@ const WORD_MAX: usize = 200;
 /// Starts an automatically generated email. `key` is the unique part of its Message-ID.
 pub fn builder(from: &Mailbox, subject: &str, date: Time, key: &str) -> MessageBuilder {
     let millis = u64::try_from(date.as_millis()).unwrap_or(0);
-    // Without an envelope, lettre would parse `To`, and reject some of our addresses. Sessions do not use it.
+    // Without an envelope, lettre would parse `To`, and reject domains with symbols. This one is a
+    // placeholder, because sessions send their own.
     let envelope = Envelope::new(None, vec![from.email.clone()]).expect("there is a recipient");
     Message::builder()
         .envelope(envelope)

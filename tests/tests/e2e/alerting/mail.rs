@@ -388,7 +388,7 @@ fn an_alert_with_the_most_recipients_and_the_longest_url_is_delivered() {
     assert_delivered("UP");
 }
 
-/// Such a domain is no valid hostname, but internal DNS zones and SMTP servers accept it.
+/// Such a domain is not a valid hostname, but internal DNS zones and SMTP servers accept it.
 #[test]
 fn a_sender_and_a_recipient_can_have_an_underscore_in_their_domain() {
     let smtp = MailServer::start();
