@@ -196,7 +196,17 @@ impl<P: Probe> Runner<P> {
     fn until_next_wake(&self) -> Duration {
         let now = self.clock.now();
         let after = |at: Duration| at.saturating_sub(now.monotonic);
-        let schedule = self.scheduler.next_wake().map(after);
+        let paced = self
+            .scheduler
+            .awaits_allowance()
+            .then(|| self.balancer.pace().lock().next_start());
+        let schedule = self
+            .scheduler
+            .next_wake()
+            .into_iter()
+            .chain(paced)
+            .min()
+            .map(after);
         let session = self.session.next_wake().map(|at| at.since(now.wall));
         let storage = self.storage.as_ref();
         let storage = storage.and_then(|storage| storage.next_wake(&self.session, now.wall));

@@ -7,6 +7,7 @@
 //! Workers that are no longer needed stay parked, because shared DNS connections may live on them.
 
 mod load;
+mod pace;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tracing::{info, warn};
 
 pub(crate) use load::{Load, ThreadTime};
+pub(crate) use pace::{SharedPace, record_late_timer};
 
 /// More workers would complete checks faster than the runner can process them.
 const WORKERS_MAX: usize = 16;
@@ -37,7 +39,7 @@ impl Threads {
     pub fn of_runtime() -> Self {
         let threads = Handle::current().metrics().num_workers();
         Self {
-            runtime: Arc::new(Load::new(threads)),
+            runtime: Arc::new(Load::new(threads, SharedPace::default())),
             workers: 0,
         }
     }
@@ -85,6 +87,10 @@ impl Balancer {
         }
     }
 
+    pub(crate) fn pace(&self) -> &SharedPace {
+        &self.threads.runtime.pace
+    }
+
     pub(crate) fn record(&mut self, time: ThreadTime) {
         self.busy += time.busy;
     }
@@ -93,13 +99,18 @@ impl Balancer {
         let needs_workers = match self.period.map(|start| now.saturating_sub(start)) {
             Some(elapsed) if elapsed < PERIOD => return,
             Some(elapsed) => self.busy > elapsed / 2,
-            None => self.threads.workers > 1 && self.threads.runtime.backlog(now) >= BACKLOG_MAX,
+            // The pace keeps the backlog short, so checks that wait for it also count.
+            None => {
+                self.threads.workers > 1
+                    && (self.threads.runtime.backlog(now) >= BACKLOG_MAX
+                        || self.pace().lock().allowance(now) == 0)
+            }
         };
         self.period = needs_workers.then_some(now);
         self.busy = Duration::ZERO;
         if needs_workers && self.workers.is_none() {
             let threads = self.threads.workers;
-            self.workers = Workers::start(threads)
+            self.workers = Workers::start(threads, self.pace().clone())
                 .inspect(|_| info!(threads, "one thread is saturated, worker threads started"))
                 .inspect_err(|error| warn!(%error, "cannot start worker threads"))
                 .ok();
@@ -114,7 +125,7 @@ struct Workers {
 }
 
 impl Workers {
-    fn start(threads: usize) -> std::io::Result<Self> {
+    fn start(threads: usize, pace: SharedPace) -> std::io::Result<Self> {
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(threads).thread_name("checks");
         // Tokio panics if it cannot create a thread.
@@ -122,7 +133,7 @@ impl Workers {
             .map_err(|_| std::io::Error::other("the thread limit has been reached"))??;
         Ok(Self {
             runtime: Some(runtime),
-            load: Arc::new(Load::new(threads)),
+            load: Arc::new(Load::new(threads, pace)),
         })
     }
 }

@@ -15,8 +15,8 @@
 //!   the wait extends to the longest hold, but ends before the next slot.
 //! - Scheduled starts are at least half an interval apart. Only the slot after a first check may
 //!   follow sooner.
-//! - A check waits for others only if the whole agent is short of capacity (`concurrency`).
-//!   Scripts have a separate capacity.
+//! - A check waits for others only if the whole agent is short of permits (`concurrency`) or of CPU
+//!   ([`Pace`]). Scripts have separate permits, and are not paced.
 //! - Timers are monotonic. A wall clock step changes the timestamps of slots, not the number of
 //!   checks. A run's slot is never in the future.
 
@@ -29,6 +29,7 @@ mod first;
 mod grid;
 mod on_demand;
 mod overload;
+mod pace;
 mod placement;
 mod scheduler;
 mod timers;
@@ -38,6 +39,8 @@ pub use compact::CompactAssignment;
 pub use concurrency::{Limits, SCRIPTS_DEFAULT};
 pub use events::{CheckRequest, DueRun, Effect, Input, NO_MONITOR, Now, Rejection, Target, Ticket};
 pub use grid::Grid;
+pub use on_demand::behind_after;
+pub use pace::Pace;
 pub use placement::Placement;
 pub use scheduler::{REQUESTS_PER_MONITOR, Scheduler};
 

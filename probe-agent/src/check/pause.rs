@@ -12,6 +12,8 @@ use tokio::time::Instant;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock;
 
+use crate::threads;
+
 /// How late a timer may fire. Load causes delays of a few milliseconds, and the check schedule
 /// tolerates this much.
 pub(super) const LATE_MAX: Duration = Duration::from_millis(250);
@@ -50,7 +52,7 @@ pub(super) fn is_definite(outcome: &Outcome) -> bool {
 }
 
 /// Runs a future until it completes or the deadline passes. A timer that is more than
-/// `stall_threshold` late counts as a stall.
+/// `stall_threshold` late counts as a stall. At half of that, the agent already starts fewer checks.
 pub(super) async fn until<F: Future + ?Sized>(
     deadline: Instant,
     stall_threshold: Duration,
@@ -62,6 +64,9 @@ pub(super) async fn until<F: Future + ?Sized>(
         let due = deadline.min(clock::tokio_now() + TICK);
         let done = tokio::time::timeout_at(due, future.as_mut()).await.ok();
         let now = clock::tokio_now();
+        if now > due + stall_threshold / 2 {
+            threads::record_late_timer();
+        }
         if now > due + stall_threshold {
             total += now - due;
         }

@@ -59,7 +59,12 @@ impl<P: Probe> Runner<P> {
             return;
         }
         let mut effects = Vec::new();
-        self.scheduler.on(input, now, &mut effects);
+        let pace = self.balancer.pace();
+        let allowance = pace.lock().allowance(now.monotonic);
+        let started = self
+            .scheduler
+            .on_limited(allowance, input, now, &mut effects);
+        pace.lock().record_starts(started, now.monotonic);
         for effect in effects {
             match effect {
                 Effect::Start(run, ticket) => self.start(run, ticket, now),

@@ -17,6 +17,7 @@ use std::time::Duration;
 use vigilmon_model::duration;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 
+use super::SharedPace;
 use crate::time::AgentClock;
 
 /// With this backlog, the threads count as saturated.
@@ -33,6 +34,7 @@ const DELAY_SHARE_DIVISOR: u32 = 5;
 #[derive(Debug)]
 pub(crate) struct Load {
     threads: u32,
+    pub(super) pace: SharedPace,
     /// The monotonic time at which the bucket is empty, in nanoseconds.
     drained_at: AtomicU64,
 }
@@ -61,9 +63,10 @@ impl Wake for TimedWaker {
 }
 
 impl Load {
-    pub(super) fn new(threads: usize) -> Self {
+    pub(super) fn new(threads: usize, pace: SharedPace) -> Self {
         Self {
             threads: u32::try_from(threads).unwrap_or(1).max(1),
+            pace,
             drained_at: AtomicU64::new(0),
         }
     }
@@ -85,7 +88,7 @@ impl Load {
             .try_update(Ordering::Relaxed, Ordering::Relaxed, fill);
     }
 
-    /// Runs a check and adds it to the load.
+    /// Runs a check and adds it to the load and to the pace.
     pub(crate) async fn measure<F: Future>(
         &self,
         clock: &AgentClock,
@@ -93,7 +96,7 @@ impl Load {
     ) -> (F::Output, ThreadTime) {
         let (mut time, mut suspended_at) = (ThreadTime::default(), None);
         let mut timed: Option<Arc<TimedWaker>> = None;
-        poll_fn(|context| {
+        let measured = poll_fn(|context| {
             let start = clock.monotonic();
             let of_others = self.backlog(start).saturating_sub(time.busy);
             let woken_at = timed.take().and_then(|it| it.woken_at.get().copied());
@@ -117,8 +120,10 @@ impl Load {
             time.busy += end.saturating_sub(start);
             suspended_at = Some(end);
             poll.map(|output| (output, time))
-        })
-        .await
+        });
+        let (output, time) = self.pace.scope(clock, measured).await;
+        self.pace.lock().record_cost(time.busy, self.threads);
+        (output, time)
     }
 }
 

@@ -32,7 +32,7 @@ struct Fixture {
 
 impl Fixture {
     fn new(threads: usize, workers: usize) -> Self {
-        let runtime = Arc::new(Load::new(threads));
+        let runtime = Arc::new(Load::new(threads, SharedPace::default()));
         Self {
             clock: Arc::default(),
             balancer: Balancer::new(Threads { runtime, workers }),
@@ -90,6 +90,24 @@ async fn workers_start_at_saturation_and_are_used_until_the_load_falls() {
     fixture.run(40, 20_000);
     assert!(!fixture.uses_workers().await);
     fixture.run(100, 300);
+    assert!(fixture.uses_workers().await);
+}
+
+#[tokio::test]
+async fn a_late_timer_limits_starts_and_workers_start_once_checks_wait() {
+    let mut fixture = Fixture::new(1, 2);
+    fixture.run(10, 60_000);
+    let (clock, pace) = (
+        AgentClock::start(fixture.clock.clone()),
+        fixture.balancer.pace().clone(),
+    );
+    let now = clock.monotonic();
+    let (_, load) = fixture.balancer.select(now);
+    load.measure(&clock, pin!(async { record_late_timer() }))
+        .await;
+    assert_eq!(pace.lock().allowance(now), 2);
+    assert!(!fixture.uses_workers().await);
+    pace.lock().record_starts(2, now);
     assert!(fixture.uses_workers().await);
 }
 

@@ -5,12 +5,16 @@
 //! project with the fewest running checks, then to the host with the fewest, and then to the monitor
 //! that was checked least recently. A monitor that responds quickly during an overload has a head start.
 //!
+//! If the [`Pace`](super::Pace) limits starts and permits are plentiful, a running check delays no other.
+//! Within a class, the monitor that was checked least recently then goes first.
+//!
 //! Each [`Pool`] has its own instance of these limits.
 //!
 //! Only the scheduler knows whether a waiting check is still wanted. It drops the stale ones that
 //! [`ConcurrencyLimits::next`] returns.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::iter::successors;
 use std::time::Duration;
 
 use super::timers::RunRef;
@@ -120,6 +124,12 @@ pub(super) struct ConcurrencyLimits {
     limits: Limits,
     /// At most `limits.checks`.
     capacity: u32,
+    /// How many more checks the CPU allows to start. `None` in a pool that is not paced.
+    allowance: Option<u32>,
+    /// Whether the allowance has run out since no check was waiting.
+    is_throttled: bool,
+    /// The number of started checks, which wraps.
+    starts: u32,
     running: ByClass<u32>,
     /// The sum of the start times of the running checks.
     started_sum: Duration,
@@ -139,6 +149,9 @@ impl ConcurrencyLimits {
         Self {
             limits,
             capacity: limits.checks,
+            allowance: None,
+            is_throttled: false,
+            starts: 0,
             running: ByClass::default(),
             started_sum: Duration::ZERO,
             longest_hold: Duration::ZERO,
@@ -171,6 +184,20 @@ impl ConcurrencyLimits {
         self.capacity = self.limits.checks;
     }
 
+    pub(super) const fn allowance(&self) -> Option<u32> {
+        self.allowance
+    }
+
+    pub(super) fn set_allowance(&mut self, allowance: u32) {
+        self.allowance = Some(allowance);
+        self.is_throttled = allowance == 0 || (self.is_throttled && self.has_backlog());
+    }
+
+    /// Whether checks wait for the CPU, and not for permits.
+    pub(super) fn is_short_of_cpu(&self) -> bool {
+        self.is_throttled && self.running() < self.capacity.div_ceil(2)
+    }
+
     /// Whether a check may start without waiting for its turn.
     pub(super) fn is_free(&self, permit: Permit) -> bool {
         let queues = self.queues.get(&permit.destination);
@@ -181,6 +208,10 @@ impl ConcurrencyLimits {
     }
 
     pub(super) fn take(&mut self, permit: Permit, now: Duration) {
+        if let Some(allowance) = self.allowance {
+            self.set_allowance(allowance - 1);
+        }
+        self.starts = self.starts.wrapping_add(1);
         self.started_sum += now;
         self.count(permit, 1);
     }
@@ -194,10 +225,11 @@ impl ConcurrencyLimits {
         self.count(permit, -1);
     }
 
-    /// Whether checks are waiting, and a check that ran from `started` until `now` was quick.
+    /// Whether checks are waiting for permits, and a check that ran from `started` until `now` was quick.
     pub(super) fn is_quick_in_overload(&self, started: Duration, now: Duration) -> bool {
         let mean_start = self.started_sum.checked_div(self.running());
         self.has_backlog()
+            && !self.is_short_of_cpu()
             && mean_start.is_some_and(|mean| {
                 now.saturating_sub(started) * QUICK_FACTOR < now.saturating_sub(mean)
             })
@@ -213,7 +245,10 @@ impl ConcurrencyLimits {
     /// Removes and returns the next waiting check that may take its permit.
     pub(super) fn next(&mut self) -> Option<(RunRef, Permit)> {
         // Without a share of their own, failing monitors might never be seen to recover.
-        let is_starved = self.running[Class::Failing as usize] < (self.capacity - 1).div_ceil(10);
+        let is_starved = match self.is_short_of_cpu() {
+            true => self.starts.is_multiple_of(10),
+            false => self.running[Class::Failing as usize] < (self.capacity - 1).div_ceil(10),
+        };
         let mut classes = is_starved
             .then_some(Class::Failing)
             .into_iter()
@@ -223,7 +258,7 @@ impl ConcurrencyLimits {
         Some((run, permit))
     }
 
-    fn has_backlog(&self) -> bool {
+    pub(super) fn has_backlog(&self) -> bool {
         !self.backlog.iter().all(BTreeMap::is_empty)
     }
 
@@ -231,14 +266,21 @@ impl ConcurrencyLimits {
         let candidates = self.backlog[class as usize]
             .iter()
             .filter_map(|(project, ranks)| {
-                let mut ranks = ranks
-                    .iter()
-                    .take_while(|(on_host, ..)| self.has_room(class, *on_host));
-                let rank =
-                    ranks.find(|(.., destination)| self.is_below_host_limit(*destination))?;
-                Some((self.running_by_project.get(project), rank))
+                // The first queue that may start a check, of those with at least this many running.
+                let first = |running| {
+                    ranks
+                        .range((running, Duration::ZERO, Destination::default())..)
+                        .take_while(|(on_host, ..)| self.has_room(class, *on_host))
+                        .find(|(.., destination)| self.is_below_host_limit(*destination))
+                };
+                match self.is_short_of_cpu() {
+                    true => successors(first(0), |(running, ..)| first(running + 1))
+                        .map(|&(_, position, destination)| (None, (0, position, destination)))
+                        .min(),
+                    false => Some((self.running_by_project.get(project), *first(0)?)),
+                }
             });
-        let (_, &(.., destination)) = candidates.min()?;
+        let (_, (.., destination)) = candidates.min()?;
         Some(Permit { destination, class })
     }
 
@@ -252,7 +294,8 @@ impl ConcurrencyLimits {
         let [manual, confirmation, scheduled, failing] = self.running;
         let may_request = manual + confirmation < capacity.div_ceil(2);
         let may_schedule = scheduled + failing < capacity - capacity / 5;
-        self.running() < capacity
+        self.allowance != Some(0)
+            && self.running() < capacity
             && match class {
                 Class::Manual => may_request && on_host < MANUAL_PER_HOST,
                 Class::Confirmation => may_request,

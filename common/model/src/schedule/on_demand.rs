@@ -16,6 +16,13 @@ use crate::id::MonitorId;
 use crate::monitor::CheckHash;
 use crate::result::Run;
 
+/// The time without a check after which a monitor is behind its schedule. It must be shorter than the
+/// detection time, after which the coordinator requests a check.
+#[must_use]
+pub fn behind_after(interval: Duration, timeout: Duration) -> Duration {
+    interval + timeout * 2
+}
+
 /// The state of an active on-demand check request.
 #[derive(Debug)]
 pub(super) struct RequestState {
@@ -142,13 +149,23 @@ impl Scheduler {
             self.advance_request(run_ref.index, now.monotonic);
             return;
         }
-        let permit = Permit {
-            destination: destination(target.project, &target.check),
-            class: match state.request.result_only {
-                true => Class::Manual,
-                false => Class::Confirmation,
-            },
+        let destination = destination(target.project, &target.check);
+        // An agent that is short of CPU receives requests for most monitors, because they have no recent
+        // result. These are near the front of the schedule, and must not displace confirmation checks.
+        let is_behind = self.concurrency[destination.pool as usize].is_short_of_cpu()
+            && self.assigned.find_mut(target.monitor).is_some_and(|entry| {
+                let limit = behind_after(entry.grid.interval(), target.check.timeout);
+                entry.failures == 0
+                    && entry
+                        .last_turn
+                        .is_some_and(|at| at + limit <= now.monotonic)
+            });
+        let class = match (state.request.result_only, is_behind) {
+            (true, _) => Class::Manual,
+            (false, true) => Class::Scheduled,
+            (false, false) => Class::Confirmation,
         };
+        let permit = Permit { destination, class };
         if self.concurrency[permit.pool()].is_free(permit) {
             self.start_on_demand(run_ref, permit, now, effects);
             return;
@@ -195,7 +212,7 @@ impl Scheduler {
         state.due = now.monotonic;
         self.concurrency[permit.pool()].take(permit, now.monotonic);
         if let Some(entry) = self.assigned.find_mut(target.monitor)
-            && permit.class == Class::Confirmation
+            && permit.class != Class::Manual
         {
             entry.last_turn = Some(now.monotonic);
         }

@@ -95,6 +95,29 @@ impl Scheduler {
             });
     }
 
+    /// Like [`Self::on`], but starts at most `allowance` checks other than scripts. Returns their number.
+    pub fn on_limited(
+        &mut self,
+        allowance: u32,
+        input: Input,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) -> u32 {
+        self.concurrency[Pool::Network as usize].set_allowance(allowance);
+        self.on(input, now, effects);
+        allowance
+            - self.concurrency[Pool::Network as usize]
+                .allowance()
+                .unwrap_or(allowance)
+    }
+
+    /// Whether checks wait for an input with a new allowance.
+    #[must_use]
+    pub fn awaits_allowance(&self) -> bool {
+        let limits = &self.concurrency[Pool::Network as usize];
+        limits.allowance() == Some(0) && limits.has_backlog()
+    }
+
     /// The monotonic deadline for the next input, such as [`Input::Tick`].
     #[must_use]
     pub fn next_wake(&self) -> Option<Duration> {
@@ -129,7 +152,7 @@ impl Scheduler {
         }
     }
 
-    /// Records that a check was inconclusive because the agent's threads were saturated.
+    /// Records that a check was late or inconclusive because the agent's threads were saturated.
     pub fn record_cpu_shortage(&mut self, now: Now) {
         self.cpu_shortage.record_delay(now.monotonic);
     }
@@ -138,7 +161,7 @@ impl Scheduler {
     #[must_use]
     pub fn overload(&self, now: Now) -> Option<Reason> {
         if self.cpu_shortage.is_active(now.monotonic) {
-            let text = "checks are inconclusive because its CPUs are saturated";
+            let text = "checks are late or inconclusive because its CPUs are saturated";
             return Some(Reason::new(ReasonCode::AgentOverload, text));
         }
         let is_overloaded = |pool: &Pool| self.overload[*pool as usize].is_active(now.monotonic);
@@ -198,7 +221,7 @@ impl Scheduler {
                 (true, false) => {
                     let entry = self.assigned.get(run_ref.index);
                     if entry.is_some_and(|entry| now.monotonic >= entry.due + DELAY_MIN) {
-                        self.overload[pool].record_delay(now.monotonic);
+                        self.record_delay(pool, now);
                     }
                     self.start_scheduled(run_ref, permit, now, effects);
                 }
@@ -355,13 +378,22 @@ impl Scheduler {
         let lateness = now.monotonic.saturating_sub(entry.due);
         effects.push(Effect::Overloaded(entry.due_run(lateness)));
         self.load.skipped += 1;
-        if !entry.blocked {
-            self.overload[entry.permit().pool()].record_delay(now.monotonic);
-        }
+        let full_pool = (!entry.blocked).then(|| entry.permit().pool());
         let next = entry.grid.after(entry.slot.max(now.wall));
         entry.slot = entry.grid.after(entry.slot);
         report_missed(entry, next, &mut self.load, effects);
         self.arm(run_ref.index, next, now);
+        if let Some(pool) = full_pool {
+            self.record_delay(pool, now);
+        }
+    }
+
+    /// Records that a scheduled check waited too long for its turn.
+    fn record_delay(&mut self, pool: usize, now: Now) {
+        match self.concurrency[pool].is_short_of_cpu() {
+            true => self.record_cpu_shortage(now),
+            false => self.overload[pool].record_delay(now.monotonic),
+        }
     }
 
     /// Schedules an entry's next run, canceling any pending one.

@@ -6,6 +6,7 @@ mod first;
 mod load;
 mod on_demand;
 mod outages;
+mod pace;
 mod properties;
 mod scheduled;
 mod scripts;
@@ -87,6 +88,9 @@ pub(super) struct World {
     pub(super) check_duration: Duration,
     /// The monitors with a lower number instead fail after [`HANG`].
     pub(super) hanging_below: u16,
+    pub(super) pace: Pace,
+    /// Whether every input follows a late timer, which keeps the pace from fading.
+    pub(super) has_late_timers: bool,
     pub(super) starts: Vec<Started>,
     pub(super) overloaded: Vec<DueRun>,
     pub(super) missed: Vec<(MonitorId, Time, Time, u64)>,
@@ -108,6 +112,8 @@ impl World {
             },
             check_duration: millis(50),
             hanging_below: 0,
+            pace: Pace::default(),
+            has_late_timers: false,
             starts: Vec::new(),
             overloaded: Vec::new(),
             missed: Vec::new(),
@@ -125,7 +131,15 @@ impl World {
 
     pub(super) fn on(&mut self, input: Input) {
         let mut effects = Vec::new();
-        self.scheduler.on(input, self.now, &mut effects);
+        let now = self.now.monotonic;
+        if self.has_late_timers {
+            self.pace.record_late_timer(now);
+        }
+        let allowance = self.pace.allowance(now);
+        let started = self
+            .scheduler
+            .on_limited(allowance, input, self.now, &mut effects);
+        self.pace.record_starts(started, now);
         for effect in effects {
             match effect {
                 Effect::Start(run, ticket) => self.start(&run, ticket),
@@ -183,7 +197,11 @@ impl World {
         let until = self.now.monotonic + span;
         loop {
             let ends = self.running.keys().next().map(|(end, _)| *end);
-            let next = [ends, self.scheduler.next_wake()]
+            let paced = self
+                .scheduler
+                .awaits_allowance()
+                .then(|| self.pace.next_start());
+            let next = [ends, paced, self.scheduler.next_wake()]
                 .into_iter()
                 .flatten()
                 .min();
@@ -192,7 +210,7 @@ impl World {
             };
             // Like an OS timer, round up to whole milliseconds.
             let late = next.saturating_sub(self.now.monotonic);
-            let whole = u64::try_from(late.as_micros().div_ceil(1000)).unwrap();
+            let whole = u64::try_from(late.as_nanos().div_ceil(1_000_000)).unwrap();
             self.sleep(millis(whole));
             let done = self.running.range(..=(self.now.monotonic, u64::MAX));
             let done: Vec<_> = done.map(|(key, _)| *key).collect();

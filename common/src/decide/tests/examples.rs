@@ -68,6 +68,19 @@ fn the_documented_timelines_are_accurate() {
     }
 }
 
+/// Otherwise, the backstop's requests would displace the confirmation checks of a starved agent.
+#[test]
+fn an_agent_considers_a_monitor_behind_before_the_backstop_requests_its_check() {
+    for (interval, timeout) in [("1s", "1s"), ("30s", "10s"), ("5m", "1m"), ("1d", "100ms")] {
+        let mut spec = monitor(1).spec;
+        spec.interval = parse(interval).unwrap();
+        spec.timeout = parse(timeout).unwrap();
+        spec.failures = "1".parse().unwrap();
+        let behind = vigilmon_model::schedule::behind_after(spec.interval, spec.timeout);
+        assert!(behind < detection_bound(&spec, 1), "{interval} {timeout}");
+    }
+}
+
 #[test]
 fn the_documented_detection_times_are_accurate() {
     for row in examples("bounds").concat() {

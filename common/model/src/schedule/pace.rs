@@ -1,0 +1,75 @@
+//! Limits the rate of check starts while the agent is short of CPU. All times are monotonic.
+//!
+//! Permits are sized for checks that hang, so they do not protect the CPU. If every due check started,
+//! the run queue would grow until all timers fire late, and all results would be discarded.
+//!
+//! After a late timer, starts are spaced by a multiple of the measured cost of a check. That limit then
+//! fades, until timers are late again. An agent without late timers is never limited.
+
+use std::time::Duration;
+
+/// The spacing directly after a late timer, as a multiple of the cost. It lets the run queue drain, and
+/// leaves time for work that is not measured, such as the coordinator's in the same process.
+const INITIAL_FACTOR: f32 = 3.0;
+/// The time in which the spacing halves.
+const HALF_LIFE: Duration = Duration::from_secs(15);
+/// Starts that were not used within this time expire.
+const BURST: Duration = Duration::from_millis(50);
+/// The cost is a moving average of about this many checks.
+const SAMPLES: u32 = 64;
+/// Limits the effect of a check during which the process was suspended.
+const SAMPLE_MAX: Duration = Duration::from_millis(250);
+
+/// The rate limit of all schedulers whose checks share the same threads.
+#[derive(Debug, Default)]
+pub struct Pace {
+    /// How long a check occupies all threads of its runtime.
+    cost: Duration,
+    late_at: Option<Duration>,
+    next_start: Duration,
+}
+
+impl Pace {
+    /// Records that the timer of a check fired late.
+    pub const fn record_late_timer(&mut self, now: Duration) {
+        self.late_at = Some(now);
+    }
+
+    /// Records a finished check, which occupied one of `threads` threads for `busy`.
+    pub fn record_cost(&mut self, busy: Duration, threads: u32) {
+        self.cost = (self.cost * (SAMPLES - 1) + busy.min(SAMPLE_MAX) / threads) / SAMPLES;
+    }
+
+    /// Records that `count` checks have started.
+    pub fn record_starts(&mut self, count: u32, now: Duration) {
+        self.next_start = self.earliest(now) + self.spacing(now) * count;
+    }
+
+    /// How many checks may start now.
+    #[must_use]
+    pub fn allowance(&self, now: Duration) -> u32 {
+        let spacing = self.spacing(now);
+        match now.checked_sub(self.earliest(now)) {
+            None => 0,
+            Some(_) if spacing.is_zero() => u32::MAX,
+            Some(credit) => credit.div_duration_f32(spacing) as u32 + 1,
+        }
+    }
+
+    /// The allowance is zero until this time.
+    #[must_use]
+    pub const fn next_start(&self) -> Duration {
+        self.next_start
+    }
+
+    fn earliest(&self, now: Duration) -> Duration {
+        self.next_start.max(now.saturating_sub(BURST))
+    }
+
+    fn spacing(&self, now: Duration) -> Duration {
+        self.late_at.map_or_default(|at| {
+            let age = now.saturating_sub(at).div_duration_f32(HALF_LIFE);
+            self.cost.mul_f32(INITIAL_FACTOR / age.exp2())
+        })
+    }
+}

@@ -1,0 +1,196 @@
+//! The rate limit of an agent that is short of CPU, and the order of checks under it.
+
+use std::assert_matches;
+
+use super::*;
+
+const EVERY: Duration = secs(30);
+const MONITORS: u16 = 1200;
+/// With three times this spacing, 20 of the 40 due checks start per second.
+const COST: Duration = Duration::from_micros(16_667);
+/// The time in which each monitor has one turn.
+const CYCLE: Duration = secs(60);
+
+fn pace_with_cost(cost: Duration) -> Pace {
+    let mut pace = Pace::default();
+    (0..1000).for_each(|_| pace.record_cost(cost * 2, 2));
+    pace
+}
+
+/// The number of starts in one second of unlimited demand.
+fn rate(pace: &mut Pace, from: Duration) -> u32 {
+    let steps = (0..=1000).map(|step| from + millis(step));
+    let starts = steps.map(|now| {
+        let allowance = pace.allowance(now);
+        pace.record_starts(allowance, now);
+        allowance
+    });
+    // The first step includes the burst.
+    starts.skip(1).sum()
+}
+
+/// An agent at twice its capacity, after each monitor has had a turn.
+fn starved(monitor: impl Fn(u16) -> Assignment) -> World {
+    let mut world = World::new(Limits {
+        checks: 4096,
+        ..Limits::default()
+    });
+    world.assign((0..MONITORS).map(monitor).collect());
+    world.advance(EVERY);
+    world.pace = pace_with_cost(COST);
+    world.has_late_timers = true;
+    world.advance(CYCLE * 2);
+    world.starts.clear();
+    world
+}
+
+fn on_own_host(n: u16) -> Assignment {
+    assignment(n, EVERY)
+}
+
+fn request(n: u16) -> Input {
+    Input::Request(CheckRequest {
+        nonce: n.into(),
+        target: Target::Assigned(id(n)),
+        count: 1,
+        spacing: secs(1),
+        delay: Duration::ZERO,
+        timeout: Some(HANG),
+        result_only: false,
+    })
+}
+
+fn unchecked(world: &World) -> Vec<u16> {
+    let checked: HashSet<_> = world.starts.iter().map(|start| start.monitor).collect();
+    (0..MONITORS)
+        .filter(|&n| !checked.contains(&id(n)))
+        .collect()
+}
+
+#[test]
+fn starts_are_unlimited_without_a_late_timer() {
+    let mut pace = pace_with_cost(COST);
+    pace.record_starts(100_000, secs(1));
+    assert_eq!(pace.allowance(secs(1)), u32::MAX);
+}
+
+#[test]
+fn a_late_timer_spaces_starts_by_their_cost_until_the_limit_fades() {
+    let mut pace = pace_with_cost(millis(1));
+    pace.record_late_timer(secs(100));
+    assert_eq!(pace.allowance(secs(100)), 17);
+    for (age, expected) in [(0, 330..350), (15, 660..700), (45, 2650..2800)] {
+        let rate = rate(&mut pace, secs(100 + age));
+        assert!(expected.contains(&rate), "{rate} after {age} s");
+    }
+    assert_eq!(pace.allowance(secs(100_000_000)), u32::MAX);
+}
+
+#[test]
+fn a_suspension_during_one_check_hardly_raises_the_cost() {
+    let mut pace = pace_with_cost(millis(1));
+    pace.record_cost(secs(3600), 1);
+    pace.record_late_timer(secs(100));
+    assert!(rate(&mut pace, secs(100)) > 60);
+}
+
+#[test]
+fn every_monitor_is_checked_less_often_and_the_cpu_is_reported() {
+    let mut world = starved(on_own_host);
+    world.advance(CYCLE * 2);
+    assert!(
+        (2380..2420).contains(&world.starts.len()),
+        "{}",
+        world.starts.len()
+    );
+    assert_eq!(unchecked(&world), [0; 0]);
+    assert!(
+        world
+            .scheduler
+            .overload(world.now)
+            .unwrap()
+            .text
+            .contains("CPU")
+    );
+}
+
+#[test]
+fn the_schedule_recovers_after_the_shortage() {
+    let mut world = starved(on_own_host);
+    world.has_late_timers = false;
+    world.advance(secs(120));
+    world.starts.clear();
+    world.advance(EVERY);
+    assert_eq!(unchecked(&world), [0; 0]);
+    assert!(world.starts.iter().all(|start| start.lateness < millis(10)));
+    assert_eq!(world.scheduler.overload(world.now), None);
+}
+
+#[test]
+fn hanging_checks_cost_their_host_and_project_no_turns() {
+    let mut world = starved(|n| match n {
+        ..100 => on_host(n, EVERY, "shared.example.org"),
+        100..200 => on_own_host(n),
+        _ => Assignment {
+            project: 1,
+            ..on_own_host(n)
+        },
+    });
+    world.hanging_below = 50;
+    world.advance(CYCLE * 2);
+    assert_eq!(unchecked(&world), [0; 0]);
+}
+
+#[test]
+fn monitors_that_keep_failing_get_a_tenth_of_the_starts() {
+    let mut world = starved(on_own_host);
+    world.hanging_below = 400;
+    world.advance(CYCLE * 4);
+    world.starts.clear();
+    world.advance(CYCLE);
+    let failing = world.starts.iter().filter(|start| start.monitor < id(400));
+    assert!(
+        (115..125).contains(&failing.clone().count()),
+        "{}",
+        failing.count()
+    );
+}
+
+#[test]
+fn requests_for_monitors_that_are_behind_do_not_displace_a_confirmation_check() {
+    let mut world = starved(on_own_host);
+    world.hanging_below = 1;
+    while world.starts_of(0).is_empty() {
+        world.advance(secs(1));
+    }
+    world.advance(HANG);
+    world.starts.clear();
+    // The backstop requests every monitor that has waited for long.
+    world.pace = pace_with_cost(COST * 10);
+    world.advance(EVERY + secs(5));
+    let behind = Vec::from_iter(unchecked(&world).into_iter().filter(|&n| n != 0));
+    assert!(behind.len() > 20, "{behind:?}");
+    world.starts.clear();
+    behind.into_iter().for_each(|n| world.on(request(n)));
+    world.on(request(0));
+    world.advance(secs(2));
+    assert_matches!(
+        world.starts_of(0)[..],
+        [Started {
+            run: Run::OnDemand { .. },
+            ..
+        }]
+    );
+}
+
+#[test]
+fn a_request_for_a_monitor_that_is_on_schedule_goes_first() {
+    let mut world = starved(on_own_host);
+    world.advance(secs(1));
+    let recent = (0..MONITORS)
+        .find(|&n| !world.starts_of(n).is_empty())
+        .unwrap();
+    world.on(request(recent));
+    world.advance(millis(200));
+    assert_eq!(world.starts_of(recent).len(), 2);
+}
