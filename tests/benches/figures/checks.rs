@@ -21,8 +21,8 @@ use std::time::Duration;
 use vigilmon_proto::v1;
 use vigilmon_tests::programs::Build;
 
-use self::chains::Chain;
-use self::https_site::HttpsSite;
+pub(crate) use self::chains::Chain;
+pub(crate) use self::https_site::HttpsSite;
 use crate::env_number;
 use crate::site::Site;
 use crate::timing::percentile;

@@ -34,6 +34,7 @@ mod simulate;
 mod site;
 mod small;
 mod soak;
+mod starved;
 mod status_page;
 mod storage;
 mod storms;
@@ -84,6 +85,7 @@ const DURING_OUTAGE: &[Benchmark] = &[
 const OPTIONAL: &[Benchmark] = &[
     ("aged", aged::print),
     ("soak", soak::print),
+    ("starved", starved::print),
     (checks::ping::NAME, checks::ping::print),
     ("storage", storage::print),
     ("storage-postgres", storage::print_postgres),

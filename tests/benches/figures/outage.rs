@@ -19,7 +19,7 @@ use vigilmon_tests::up::{Options, REGIONS, Up};
 
 use crate::installation::{self, APPLY};
 use crate::{metrics, usage};
-use hosts::Hosts;
+pub(crate) use hosts::Hosts;
 
 /// The default interval.
 const EVERY: Duration = Duration::from_secs(30);

@@ -9,6 +9,8 @@ use crate::process::{Plan, Process};
 use crate::programs::Build;
 use crate::up::Up;
 
+const PROGRAM: &str = "vigilmon-agent";
+
 /// An agent in its own process.
 pub struct Agent {
     // Drop order: the process first, then the directory with its log.
@@ -110,7 +112,7 @@ impl Agent {
         let ca_file = up.authority();
         let grpc: Vec<String> = coordinators.iter().map(|up| up.grpc()).collect();
         let process = launch(
-            build,
+            Plan::new(build.program(PROGRAM)),
             directory.path(),
             &grpc,
             &ca_file,
@@ -151,7 +153,7 @@ impl Agent {
         std::fs::write(directory.path().join("agent.token"), &created)
             .expect("a file can be written");
         std::fs::write(&file, settings).expect("a file can be written");
-        let process = Plan::new(up.build().program("vigilmon-agent"))
+        let process = Plan::new(up.build().program(PROGRAM))
             .args([OsStr::new("--config"), file.as_os_str()])
             .directory("/")
             .start(&directory.path().join("log"));
@@ -173,7 +175,7 @@ impl Agent {
         let directory =
             TempDir::with_prefix("vigilmon-agent-").expect("a directory can be created");
         let process = launch(
-            self.build,
+            Plan::new(self.build.program(PROGRAM)),
             directory.path(),
             &self.grpc,
             &self.ca_file,
@@ -199,10 +201,15 @@ impl Agent {
 
     /// Restarts the agent, killing it first if necessary.
     pub fn start_again(&mut self) {
+        self.start_again_within(&[]);
+    }
+
+    /// Like [`Agent::start_again`], through a command such as `prlimit`.
+    pub fn start_again_within(&mut self, prefix: &[OsString]) {
         self.process.kill();
         let directory = self.directory.path();
         self.process = launch(
-            self.build,
+            Plan::new(self.build.program(PROGRAM)).within(prefix),
             directory,
             &self.grpc,
             &self.ca_file,
@@ -214,7 +221,7 @@ impl Agent {
 }
 
 fn launch(
-    build: Build,
+    plan: Plan,
     directory: &Path,
     grpc: &[String],
     ca_file: &Path,
@@ -222,7 +229,6 @@ fn launch(
     token: &str,
     environment: &[(String, OsString)],
 ) -> Process {
-    let plan = Plan::new(build.program("vigilmon-agent"));
     let environment = environment.iter();
     environment
         .fold(plan, |plan, (name, value)| plan.env(name, value))

@@ -23,7 +23,7 @@ static LIST_URL: LazyLock<String> =
 
 /// The keys of a chain of a server certificate, an intermediate CA and a root CA.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Chain {
+pub(crate) enum Chain {
     Ecdsa,
     Rsa,
 }

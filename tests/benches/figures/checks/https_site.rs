@@ -21,14 +21,14 @@ pub(super) const BODY_BYTES: usize = 30_000;
 pub(super) const DELAY: Duration = Duration::from_millis(100);
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 4, 1);
 
-pub(super) struct HttpsSite {
+pub(crate) struct HttpsSite {
     _nginx: Nginx,
     directory: TempDir,
     port: u16,
 }
 
 impl HttpsSite {
-    pub(super) fn start(chain: Chain) -> Self {
+    pub(crate) fn start(chain: Chain) -> Self {
         let directory = TempDir::with_prefix("vigilmon-site-").expect("a directory can be created");
         // nginx runs as another user. The key is generated for this run only.
         let set_mode = |name: &str, mode| {
@@ -72,12 +72,12 @@ impl HttpsSite {
     }
 
     /// The trust store for `SSL_CERT_FILE`.
-    pub(super) fn ca_file(&self) -> PathBuf {
+    pub(crate) fn ca_file(&self) -> PathBuf {
         self.directory.path().join("ca.pem")
     }
 
     /// Selects a host round-robin by `n`.
-    pub(super) fn address(&self, n: usize) -> SocketAddr {
+    pub(crate) fn address(&self, n: usize) -> SocketAddr {
         address(n, self.port)
     }
 

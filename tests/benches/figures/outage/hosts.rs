@@ -11,24 +11,24 @@ use tokio::task::JoinSet;
 use vigilmon_tests::background;
 
 #[derive(Default)]
-pub(super) struct State {
+pub(crate) struct State {
     /// Whether `/hanging` gets no response.
-    pub(super) hanging: AtomicBool,
+    pub(crate) hanging: AtomicBool,
     /// Whether `/unrelated` gets no response.
     pub(super) unrelated: AtomicBool,
     /// The number of requests for `/healthy`.
     pub(super) healthy_checks: AtomicU64,
 }
 
-pub(super) struct Hosts {
-    pub(super) addresses: Vec<SocketAddr>,
-    pub(super) state: Arc<State>,
+pub(crate) struct Hosts {
+    pub(crate) addresses: Vec<SocketAddr>,
+    pub(crate) state: Arc<State>,
     _listeners: JoinSet<()>,
 }
 
 impl Hosts {
     /// `delay` is the response time of `/healthy`.
-    pub(super) fn start(count: u32, delay: Duration) -> Self {
+    pub(crate) fn start(count: u32, delay: Duration) -> Self {
         let (state, mut listeners, mut addresses) =
             (Arc::<State>::default(), JoinSet::new(), Vec::new());
         background::wait_for(async {

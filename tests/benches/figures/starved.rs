@@ -1,0 +1,202 @@
+//! Checks and alerts of an agent that has too little CPU time for its monitors. This needs root.
+//!
+//! Each situation first measures the CPU time that its process needs for all checks. A quota then allows
+//! only a fraction of that, which is the agent's capacity. After a minute, some targets start to fail.
+//! All situations run concurrently, with default settings.
+
+mod quota;
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use vigilmon_tests::agent::Agent;
+use vigilmon_tests::command_line::{ok, words};
+use vigilmon_tests::programs::Build;
+use vigilmon_tests::receiver::{Receiver, SECRET};
+use vigilmon_tests::up::{Options, REGIONS, Up};
+
+use crate::checks::{Chain, HttpsSite};
+use crate::installation::{self, APPLY};
+use crate::metrics;
+use crate::outage::Hosts;
+use crate::site::Site;
+use crate::usage::CpuClock;
+use quota::Quota;
+
+/// The checks per interval, which the regions share.
+const CHECKS: usize = 1800;
+/// The default interval.
+const EVERY: Duration = Duration::from_secs(30);
+/// The monitors of each failing target.
+const FAILING: usize = 10;
+const SETTLE: Duration = Duration::from_secs(60);
+const SPAN: Duration = Duration::from_secs(210);
+/// Longer than a check that is still running, and the delivery of its result.
+const DRAIN: Duration = Duration::from_secs(20);
+
+#[derive(Clone, Copy)]
+struct Setup {
+    name: &'static str,
+    is_up: bool,
+    regions: usize,
+    /// The quota at startup, which determines the number of threads.
+    cpus: f64,
+}
+
+/// A container, which has its quota from the start.
+const AGENT: Setup = Setup {
+    name: "agent",
+    is_up: false,
+    regions: 1,
+    cpus: 1.0,
+};
+const UP: Setup = Setup {
+    name: "up",
+    is_up: true,
+    ..AGENT
+};
+/// A burstable VM, whose CPUs are throttled later.
+const AGENT_VM: Setup = Setup {
+    name: "agent, 2 CPUs",
+    cpus: 2.0,
+    ..AGENT
+};
+const UP_VM: Setup = Setup {
+    name: "up, 2 CPUs, 3 regions",
+    regions: 3,
+    cpus: 2.0,
+    ..UP
+};
+
+/// Each setup, and its load as a multiple of its capacity.
+const SITUATIONS: [(Setup, f64); 8] = [
+    (AGENT, 1.3),
+    (AGENT, 2.0),
+    (AGENT, 3.5),
+    (AGENT_VM, 2.0),
+    (UP, 1.3),
+    (UP, 2.0),
+    (UP, 3.5),
+    (UP_VM, 2.0),
+];
+
+pub(crate) fn print() {
+    println!(
+        "\nstarved: goals are 67% useful (40% at 3.5), 0 false, and all pages within 120 s at 2.0:"
+    );
+    println!(
+        "     build process               load  quota useful false      503 paged  hanging paged"
+    );
+    let site = HttpsSite::start(Chain::Ecdsa);
+    for build in Build::compared() {
+        thread::scope(|scope| {
+            let site = &site;
+            let running =
+                SITUATIONS.map(|(setup, load)| scope.spawn(move || run(build, setup, load, site)));
+            for row in running {
+                println!(
+                    "  {build:>8} {}",
+                    row.join().expect("the situation completes")
+                );
+            }
+        });
+    }
+}
+
+/// Returns a row of the table.
+fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
+    let Setup { name, regions, .. } = setup;
+    let quota = Quota::new(&format!("{name} at {load}"));
+    quota.set(setup.cpus);
+    let ca_file = site.ca_file();
+    let ca_file = ca_file.to_str().expect("the path is UTF-8");
+    let options = match setup.is_up {
+        true => Options::new()
+            .args(&["--regions", &REGIONS[..regions].join(",")])
+            .within(&quota.prefix()),
+        false => Options::coordinator(),
+    };
+    let mut up = Up::start(&options.build(build).env("SSL_CERT_FILE", ca_file));
+    let mut agent = (!setup.is_up).then(|| {
+        let mut agent = Agent::start_with(&up, REGIONS[0], &[("SSL_CERT_FILE", ca_file)]);
+        agent.start_again_within(&quota.prefix());
+        agent
+    });
+    let process = agent.as_mut().map_or(up.process(), Agent::process).id();
+    let (hanging, erring, receiver) = (
+        Hosts::start(1, Duration::ZERO),
+        Site::start(1),
+        Receiver::start(),
+    );
+    ok(
+        &up.cli(),
+        &format!(
+            "channel add hook --webhook {} --secret {SECRET}",
+            receiver.url("hook")
+        ),
+    );
+    let monitors = CHECKS / regions;
+    let lines = (0..monitors).map(|n| {
+        let url = match n / FAILING {
+            0 => format!("http://{}/hanging", hanging.addresses[0]),
+            1 => erring.url(0),
+            _ => format!("https://{}/", site.address(n)),
+        };
+        format!("- {{name: {}, http: {{url: '{url}'}}}}\n", monitor_name(n))
+    });
+    installation::write_monitors(&up, lines);
+    ok(&up.cli(), APPLY);
+    metrics::wait_until_up(&up, monitors as u64);
+    // First checks cost more than later ones.
+    thread::sleep(EVERY);
+
+    let [needed] = CpuClock::measure([process], EVERY);
+    let cores = needed / EVERY.as_secs_f64() / load;
+    quota.set(cores);
+    thread::sleep(SETTLE);
+
+    let counted = || metrics::successful_checks(&up) + metrics::failed_checks(&up);
+    let (before, began) = (counted(), Instant::now());
+    hanging.state.hanging.store(true, Relaxed);
+    erring.set_failing(0, true);
+    thread::sleep(SPAN);
+    let useful = (counted() - before) as f64;
+    let capacity = CHECKS as f64 / load * began.elapsed().div_duration_f64(EVERY);
+    let messages = receiver.messages("hook");
+    let paged = |prefix: &str| {
+        let opened = messages.iter().filter(|it| it.kind() == "incident.opened");
+        let times = opened
+            .filter(|it| it.monitor().starts_with(prefix))
+            .map(|it| it.at - began);
+        let last = times.clone().max().unwrap_or_default().as_secs();
+        format!("{}/{FAILING} by {last:3} s", times.count())
+    };
+
+    quota.set(setup.cpus);
+    hanging.state.hanging.store(false, Relaxed);
+    erring.set_failing(0, false);
+    thread::sleep(DRAIN);
+    format!(
+        "{name:21} {load:4.1} {:5.1}% {:5.0}% {:5} {:>14} {:>14}",
+        100.0 * cores,
+        100.0 * useful / capacity,
+        false_results(&up),
+        paged("erring"),
+        paged("hanging"),
+    )
+}
+
+fn monitor_name(n: usize) -> String {
+    let prefix = ["hanging", "erring"].get(n / FAILING).unwrap_or(&"healthy");
+    format!("{prefix}-{n}")
+}
+
+/// The down results of the monitors whose target never failed.
+fn false_results(up: &Up) -> u64 {
+    let of_failing = (0..2 * FAILING).flat_map(|n| {
+        let list = format!("monitor results {} --since 1h", monitor_name(n));
+        up.cli().rows(&words(&list))
+    });
+    metrics::failed_checks(up) - of_failing.filter(|it| it["outcome"] == "down").count() as u64
+}
