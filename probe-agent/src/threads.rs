@@ -111,7 +111,7 @@ impl Balancer {
         if needs_workers && self.workers.is_none() {
             let threads = self.threads.workers;
             self.workers = Workers::start(threads, self.pace().clone())
-                .inspect(|_| info!(threads, "one thread is saturated, worker threads started"))
+                .inspect(|_| info!(threads, "worker threads started"))
                 .inspect_err(|error| warn!(%error, "cannot start worker threads"))
                 .ok();
         }

@@ -64,7 +64,9 @@ impl<P: Probe> Runner<P> {
         let started = self
             .scheduler
             .on_limited(allowance, input, now, &mut effects);
-        pace.lock().record_starts(started, now.monotonic);
+        if started > 0 {
+            pace.lock().record_starts(started, now.monotonic);
+        }
         for effect in effects {
             match effect {
                 Effect::Start(run, ticket) => self.start(run, ticket, now),

@@ -5,8 +5,8 @@
 //! project with the fewest running checks, then to the host with the fewest, and then to the monitor
 //! that was checked least recently. A monitor that responds quickly during an overload has a head start.
 //!
-//! If the [`Pace`](super::Pace) limits starts and permits are plentiful, a running check delays no other.
-//! Within a class, the monitor that was checked least recently then goes first.
+//! While checks wait for the [`Pace`](super::Pace) instead, a running check delays no other. The classes
+//! then share the starts, and within a class, the monitor that was checked least recently goes first.
 //!
 //! Each [`Pool`] has its own instance of these limits.
 //!
@@ -126,8 +126,8 @@ pub(super) struct ConcurrencyLimits {
     capacity: u32,
     /// How many more checks the CPU allows to start. `None` in a pool that is not paced.
     allowance: Option<u32>,
-    /// Whether the allowance has run out since no check was waiting.
-    is_throttled: bool,
+    /// Whether checks were still waiting when the previous allowance ran out.
+    is_short_of_cpu: bool,
     /// The number of started checks, which wraps.
     starts: u32,
     running: ByClass<u32>,
@@ -150,7 +150,7 @@ impl ConcurrencyLimits {
             limits,
             capacity: limits.checks,
             allowance: None,
-            is_throttled: false,
+            is_short_of_cpu: false,
             starts: 0,
             running: ByClass::default(),
             started_sum: Duration::ZERO,
@@ -189,28 +189,31 @@ impl ConcurrencyLimits {
     }
 
     pub(super) fn set_allowance(&mut self, allowance: u32) {
+        self.is_short_of_cpu = self.awaits_allowance();
         self.allowance = Some(allowance);
-        self.is_throttled = allowance == 0 || (self.is_throttled && self.has_backlog());
+    }
+
+    pub(super) fn awaits_allowance(&self) -> bool {
+        self.allowance == Some(0) && self.has_backlog()
     }
 
     /// Whether checks wait for the CPU, and not for permits.
-    pub(super) fn is_short_of_cpu(&self) -> bool {
-        self.is_throttled && self.running() < self.capacity.div_ceil(2)
+    pub(super) const fn is_short_of_cpu(&self) -> bool {
+        self.is_short_of_cpu
     }
 
     /// Whether a check may start without waiting for its turn.
     pub(super) fn is_free(&self, permit: Permit) -> bool {
         let queues = self.queues.get(&permit.destination);
         let on_host = queues.map_or(0, |queues| queues[permit.class as usize].running);
-        !self.has_backlog()
+        self.allowance != Some(0)
+            && !self.has_backlog()
             && self.has_room(permit.class, on_host)
             && self.is_below_host_limit(permit.destination)
     }
 
     pub(super) fn take(&mut self, permit: Permit, now: Duration) {
-        if let Some(allowance) = self.allowance {
-            self.set_allowance(allowance - 1);
-        }
+        self.allowance = self.allowance.map(|left| left - 1);
         self.starts = self.starts.wrapping_add(1);
         self.started_sum += now;
         self.count(permit, 1);
@@ -229,7 +232,7 @@ impl ConcurrencyLimits {
     pub(super) fn is_quick_in_overload(&self, started: Duration, now: Duration) -> bool {
         let mean_start = self.started_sum.checked_div(self.running());
         self.has_backlog()
-            && !self.is_short_of_cpu()
+            && !self.is_short_of_cpu
             && mean_start.is_some_and(|mean| {
                 now.saturating_sub(started) * QUICK_FACTOR < now.saturating_sub(mean)
             })
@@ -244,21 +247,24 @@ impl ConcurrencyLimits {
 
     /// Removes and returns the next waiting check that may take its permit.
     pub(super) fn next(&mut self) -> Option<(RunRef, Permit)> {
-        // Without a share of their own, failing monitors might never be seen to recover.
-        let is_starved = match self.is_short_of_cpu() {
-            true => self.starts.is_multiple_of(10),
-            false => self.running[Class::Failing as usize] < (self.capacity - 1).div_ceil(10),
+        if self.allowance == Some(0) {
+            return None;
+        }
+        // Without a share of their own, failing monitors might never be seen to recover. Scheduled checks
+        // need one too, because requests that finish quickly never reach their limit on permits.
+        let is_starved = self.running[Class::Failing as usize] < (self.capacity - 1).div_ceil(10);
+        let preferred = match self.is_short_of_cpu {
+            true if self.starts.is_multiple_of(10) => Some(Class::Failing),
+            true => self.starts.is_multiple_of(2).then_some(Class::Scheduled),
+            false => is_starved.then_some(Class::Failing),
         };
-        let mut classes = is_starved
-            .then_some(Class::Failing)
-            .into_iter()
-            .chain(CLASSES);
+        let mut classes = preferred.into_iter().chain(CLASSES);
         let permit = classes.find_map(|class| self.next_in(class))?;
         let (_, run) = self.update(permit, |queue| queue.waiting.pop_first())?;
         Some((run, permit))
     }
 
-    pub(super) fn has_backlog(&self) -> bool {
+    fn has_backlog(&self) -> bool {
         !self.backlog.iter().all(BTreeMap::is_empty)
     }
 
@@ -273,7 +279,7 @@ impl ConcurrencyLimits {
                         .take_while(|(on_host, ..)| self.has_room(class, *on_host))
                         .find(|(.., destination)| self.is_below_host_limit(*destination))
                 };
-                match self.is_short_of_cpu() {
+                match self.is_short_of_cpu {
                     true => successors(first(0), |(running, ..)| first(running + 1))
                         .map(|&(_, position, destination)| (None, (0, position, destination)))
                         .min(),
@@ -294,8 +300,7 @@ impl ConcurrencyLimits {
         let [manual, confirmation, scheduled, failing] = self.running;
         let may_request = manual + confirmation < capacity.div_ceil(2);
         let may_schedule = scheduled + failing < capacity - capacity / 5;
-        self.allowance != Some(0)
-            && self.running() < capacity
+        self.running() < capacity
             && match class {
                 Class::Manual => may_request && on_host < MANUAL_PER_HOST,
                 Class::Confirmation => may_request,

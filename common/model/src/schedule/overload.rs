@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// A scheduled check that waits this long for a permit is delayed. The detection time allows for less.
+/// A scheduled check that waits this long for its turn is delayed. The detection time allows for less.
 pub(super) const DELAY_MIN: Duration = Duration::from_secs(2);
 /// Delays must recur for this long, so that one burst is not reported.
 const REPORT_AFTER: Duration = Duration::from_secs(10);

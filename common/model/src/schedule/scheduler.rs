@@ -95,7 +95,8 @@ impl Scheduler {
             });
     }
 
-    /// Like [`Self::on`], but starts at most `allowance` checks other than scripts. Returns their number.
+    /// Like [`Self::on`], but starts at most `allowance` checks other than scripts, and returns how
+    /// many of those it started.
     pub fn on_limited(
         &mut self,
         allowance: u32,
@@ -114,8 +115,7 @@ impl Scheduler {
     /// Whether checks wait for an input with a new allowance.
     #[must_use]
     pub fn awaits_allowance(&self) -> bool {
-        let limits = &self.concurrency[Pool::Network as usize];
-        limits.allowance() == Some(0) && limits.has_backlog()
+        self.concurrency[Pool::Network as usize].awaits_allowance()
     }
 
     /// The monotonic deadline for the next input, such as [`Input::Tick`].

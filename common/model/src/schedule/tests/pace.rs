@@ -49,7 +49,11 @@ fn on_own_host(n: u16) -> Assignment {
 }
 
 fn request(n: u16) -> Input {
-    Input::Request(CheckRequest {
+    Input::Request(check_request(n))
+}
+
+fn check_request(n: u16) -> CheckRequest {
+    CheckRequest {
         nonce: n.into(),
         target: Target::Assigned(id(n)),
         count: 1,
@@ -57,7 +61,7 @@ fn request(n: u16) -> Input {
         delay: Duration::ZERO,
         timeout: Some(HANG),
         result_only: false,
-    })
+    }
 }
 
 fn unchecked(world: &World) -> Vec<u16> {
@@ -193,4 +197,43 @@ fn a_request_for_a_monitor_that_is_on_schedule_goes_first() {
     world.on(request(recent));
     world.advance(millis(200));
     assert_eq!(world.starts_of(recent).len(), 2);
+}
+
+#[test]
+fn a_flood_of_requests_does_not_stop_scheduled_checks() {
+    let mut world = starved(on_own_host);
+    for nonce in 0..1000 {
+        world.on(Input::Request(CheckRequest {
+            nonce,
+            target: Target::Inline(check("other.example.org")),
+            result_only: true,
+            ..check_request(0)
+        }));
+    }
+    world.advance(secs(5));
+    let scheduled = world
+        .starts
+        .iter()
+        .filter(|start| start.monitor != NO_MONITOR);
+    assert!(
+        (38..42).contains(&scheduled.clone().count()),
+        "{}",
+        scheduled.count()
+    );
+}
+
+#[test]
+fn a_shortage_of_permits_that_outlasts_one_of_cpu_is_reported() {
+    let mut world = World::new(Limits {
+        checks: 40,
+        ..Limits::default()
+    });
+    (world.pace, world.has_late_timers) = (pace_with_cost(COST), true);
+    world.hanging_below = MONITORS;
+    world.assign((0..MONITORS).map(on_own_host).collect());
+    world.advance(CYCLE);
+    world.has_late_timers = false;
+    world.advance(CYCLE * 3);
+    let text = world.scheduler.overload(world.now).unwrap().text;
+    assert!(text.contains("40 concurrent checks"), "{text}");
 }
