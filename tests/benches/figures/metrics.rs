@@ -19,6 +19,14 @@ pub(crate) fn failed_checks(up: &Up) -> u64 {
     sum(up, "vigilmon_results_total", "outcome=\"down\"")
 }
 
+pub(crate) fn conclusive_checks(up: &Up, region: &str) -> u64 {
+    let labels = ["up", "down"].map(|outcome| format!("region=\"{region}\",outcome=\"{outcome}\""));
+    labels
+        .iter()
+        .map(|it| sum(up, "vigilmon_results_total", it))
+        .sum()
+}
+
 pub(crate) fn monitors_up(up: &Up) -> u64 {
     sum(up, "vigilmon_monitors", "status=\"up\"")
 }

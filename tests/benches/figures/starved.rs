@@ -44,7 +44,7 @@ struct Setup {
     cpus: f64,
 }
 
-/// A container, which has its quota from the start.
+/// Starts with one CPU, like a container with a limit, so it uses one thread for checks.
 const AGENT: Setup = Setup {
     name: "agent",
     is_up: false,
@@ -156,12 +156,18 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
     quota.set(cores);
     thread::sleep(SETTLE);
 
-    let counted = || metrics::successful_checks(&up) + metrics::failed_checks(&up);
+    let counted = || REGIONS.map(|region| metrics::conclusive_checks(&up, region));
     let (before, began) = (counted(), Instant::now());
     hanging.state.hanging.store(true, Relaxed);
     erring.set_failing(0, true);
     thread::sleep(SPAN);
-    let useful = (counted() - before) as f64;
+    // Regions share the capacity, so the one with the fewest checks determines the figure.
+    let by_region = counted()
+        .into_iter()
+        .zip(before)
+        .take(regions)
+        .map(|(after, before)| after - before);
+    let useful = by_region.min().unwrap_or(0) as f64 * regions as f64;
     let capacity = CHECKS as f64 / load * began.elapsed().div_duration_f64(EVERY);
     let messages = receiver.messages("hook");
     let paged = |prefix: &str| {
@@ -198,5 +204,6 @@ fn false_results(up: &Up) -> u64 {
         let list = format!("monitor results {} --since 1h", monitor_name(n));
         up.cli().rows(&words(&list))
     });
-    metrics::failed_checks(up) - of_failing.filter(|it| it["outcome"] == "down").count() as u64
+    let correct = of_failing.filter(|it| it["outcome"] == "down").count() as u64;
+    metrics::failed_checks(up) - correct
 }

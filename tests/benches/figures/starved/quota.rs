@@ -40,6 +40,7 @@ impl Quota {
         } else {
             "cpu.max"
         };
+        assert!(cores >= 0.01, "Linux accepts no quota below 1% of a core");
         let micros = format!("{:.0}", cores * PERIOD_MICROS);
         fs::write(self.directory.join(file), micros).expect("the cgroup has the CPU controller");
     }
