@@ -42,13 +42,22 @@ fn the_settings_projects_and_incidents_are_complete() {
         assert_eq!(json(&cli, "project list"), recorded["projects"]);
         assert_same_objects(&recorded["heartbeats"], &cli.rows(&["heartbeat", "list"]));
         assert_same_objects(&recorded["incidents"], &cli.rows(&["incident", "list"]));
-        assert_eq!(json(&cli, "heartbeat pings backup"), recorded["pings"]);
-        let output = "pg_dump: connection refused\nno dump was written\n";
-        assert_eq!(ok(&cli, "heartbeat body backup 1"), output);
-
         ok(&cli, "channel test mail");
     }
     assert_eq!(smtp.subjects_to("ops@mail_relay.example").len(), 2);
+}
+
+/// Backups contain no pings.
+#[test]
+fn the_data_directory_keeps_a_failed_ping_and_its_output() {
+    let up = Up::start_in(unpacked(43), &starting_at(STOPPED));
+    let cli = up.cli();
+    assert_eq!(
+        json(&cli, "heartbeat pings backup"),
+        recorded_output(43)["pings"]
+    );
+    let output = "pg_dump: connection refused\nno dump was written\n";
+    assert_eq!(ok(&cli, "heartbeat body backup 1"), output);
 }
 
 #[test]
