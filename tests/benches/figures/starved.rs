@@ -151,8 +151,7 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
     // First checks cost more than later ones.
     thread::sleep(EVERY);
 
-    let [needed] = CpuClock::measure([process], EVERY);
-    let cores = needed / EVERY.as_secs_f64() / load;
+    let cores = needed_cores(&up, process, &quota) / load;
     quota.set(cores);
     thread::sleep(SETTLE);
 
@@ -179,18 +178,31 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
         format!("{}/{FAILING} by {last:3} s", times.count())
     };
 
-    quota.set(setup.cpus);
     hanging.state.hanging.store(false, Relaxed);
     erring.set_failing(0, false);
     thread::sleep(DRAIN);
+    // Count before the quota ends, because all situations then catch up on one target.
+    let down = metrics::failed_checks(&up);
+    quota.set(setup.cpus);
     format!(
         "{name:21} {load:4.1} {:5.1}% {:5.0}% {:5} {:>14} {:>14}",
         100.0 * cores,
         100.0 * useful / capacity,
-        false_results(&up),
+        down.saturating_sub(correct_down_results(&up)),
         paged("erring"),
         paged("hanging"),
     )
+}
+
+/// The smallest quota at which the process completes all checks. A throttled process works in bursts,
+/// which makes each check cheaper, so the cost is measured again under a tight quota.
+fn needed_cores(up: &Up, process: u32, quota: &Quota) -> f64 {
+    let [unthrottled] = CpuClock::measure([process], EVERY);
+    quota.set(0.8 * unthrottled / EVERY.as_secs_f64());
+    let before = metrics::successful_checks(up);
+    let [cpu] = CpuClock::measure([process], EVERY * 2);
+    let throttled = cpu * CHECKS as f64 / (metrics::successful_checks(up) - before) as f64;
+    unthrottled.min(throttled) / EVERY.as_secs_f64()
 }
 
 fn monitor_name(n: usize) -> String {
@@ -198,12 +210,11 @@ fn monitor_name(n: usize) -> String {
     format!("{prefix}-{n}")
 }
 
-/// The down results of the monitors whose target never failed.
-fn false_results(up: &Up) -> u64 {
+/// The down results of the monitors whose targets failed.
+fn correct_down_results(up: &Up) -> u64 {
     let of_failing = (0..2 * FAILING).flat_map(|n| {
         let list = format!("monitor results {} --since 1h", monitor_name(n));
         up.cli().rows(&words(&list))
     });
-    let correct = of_failing.filter(|it| it["outcome"] == "down").count() as u64;
-    metrics::failed_checks(up) - correct
+    of_failing.filter(|it| it["outcome"] == "down").count() as u64
 }
