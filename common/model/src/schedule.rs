@@ -12,7 +12,8 @@
 //!   are not coalesced.
 //! - Waiting for a permit counts as lateness, never as latency. A scheduled run that cannot start
 //!   within half its interval is reported as overloaded. If checks hold their permits for longer,
-//!   the wait extends to the longest hold, but ends before the next slot.
+//!   the wait extends to the longest hold, but ends before the next slot. While the CPU is short, the
+//!   run stays queued, and the slots that it misses are reported as gaps.
 //! - Scheduled starts are at least half an interval apart. Only the slot after a first check may
 //!   follow sooner.
 //! - A check waits for others only if the whole agent is short of permits (`concurrency`) or of CPU

@@ -150,21 +150,26 @@ impl Scheduler {
             return;
         }
         let destination = destination(target.project, &target.check);
+        let class = match state.request.result_only {
+            true => Class::Manual,
+            false => Class::Confirmation,
+        };
         // An agent that is short of CPU receives requests for most monitors, because they have no recent
-        // result. These are near the front of the schedule, and must not displace confirmation checks.
+        // result. Their scheduled checks are near the front of the queue and serve the same purpose, so
+        // these requests would only displace confirmation checks.
         let is_behind = self.concurrency[destination.pool as usize].is_short_of_cpu()
             && self.assigned.find_mut(target.monitor).is_some_and(|entry| {
                 let limit = behind_after(entry.grid.interval(), target.check.timeout);
-                entry.failures == 0
+                entry.waiting
+                    && entry.failures == 0
                     && entry
                         .last_turn
                         .is_some_and(|at| at + limit <= now.monotonic)
             });
-        let class = match (state.request.result_only, is_behind) {
-            (true, _) => Class::Manual,
-            (false, true) => Class::Scheduled,
-            (false, false) => Class::Confirmation,
-        };
+        if is_behind && class == Class::Confirmation {
+            self.remove_request(run_ref.index);
+            return;
+        }
         let permit = Permit { destination, class };
         if self.concurrency[permit.pool()].is_free(permit) {
             self.start_on_demand(run_ref, permit, now, effects);

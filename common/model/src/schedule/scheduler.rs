@@ -281,7 +281,14 @@ impl Scheduler {
             return;
         };
         if entry.waiting {
-            self.skip_scheduled(run_ref, now, effects);
+            // While the CPU is short, a monitor stays in the queue until its turn. Reporting each skipped
+            // check would use the time that the other checks need.
+            match !entry.blocked && self.concurrency[entry.permit().pool()].is_short_of_cpu() {
+                true => self
+                    .timers
+                    .push(now.monotonic + entry.grid.interval(), run_ref),
+                false => self.skip_scheduled(run_ref, now, effects),
+            }
             return;
         }
         if !entry.first
@@ -384,7 +391,7 @@ impl Scheduler {
         report_missed(entry, next, &mut self.load, effects);
         self.arm(run_ref.index, next, now);
         if let Some(pool) = full_pool {
-            self.record_delay(pool, now);
+            self.overload[pool].record_delay(now.monotonic);
         }
     }
 

@@ -119,6 +119,16 @@ fn every_monitor_is_checked_less_often_and_the_cpu_is_reported() {
 }
 
 #[test]
+fn skipped_slots_are_reported_as_gaps_instead_of_results() {
+    let mut world = starved(on_own_host);
+    (world.overloaded, world.missed) = (Vec::new(), Vec::new());
+    world.advance(CYCLE * 2);
+    assert_eq!(world.overloaded.len(), 0);
+    let missed: u64 = world.missed.iter().map(|(.., count)| count).sum();
+    assert!((2300..2500).contains(&missed), "{missed}");
+}
+
+#[test]
 fn the_schedule_recovers_after_the_shortage() {
     let mut world = starved(on_own_host);
     world.has_late_timers = false;
@@ -148,16 +158,13 @@ fn hanging_checks_cost_their_host_and_project_no_turns() {
 #[test]
 fn monitors_that_keep_failing_get_a_tenth_of_the_starts() {
     let mut world = starved(on_own_host);
-    world.hanging_below = 400;
+    // With fewer healthy monitors, their queue is sometimes empty, and the others use the spare turns.
+    world.hanging_below = 150;
     world.advance(CYCLE * 4);
     world.starts.clear();
     world.advance(CYCLE);
-    let failing = world.starts.iter().filter(|start| start.monitor < id(400));
-    assert!(
-        (115..125).contains(&failing.clone().count()),
-        "{}",
-        failing.count()
-    );
+    let failing = world.starts.iter().filter(|start| start.monitor < id(150));
+    assert_eq!((failing.count(), world.starts.len()), (120, 1200));
 }
 
 #[test]
@@ -185,6 +192,17 @@ fn requests_for_monitors_that_are_behind_do_not_displace_a_confirmation_check() 
             ..
         }]
     );
+}
+
+#[test]
+fn monitors_take_turns_although_those_that_are_behind_are_requested() {
+    let mut world = starved(on_own_host);
+    world.advance(CYCLE - secs(8));
+    let behind = unchecked(&world);
+    assert!(behind.len() > 100, "{behind:?}");
+    behind.into_iter().for_each(|n| world.on(request(n)));
+    world.advance(secs(9));
+    assert_eq!(unchecked(&world), [0; 0]);
 }
 
 #[test]
