@@ -2,6 +2,7 @@
 //! after a coordinator restart, even if results were lost.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::time::Duration;
 
 use super::compact_outcome::CompactOutcome;
@@ -33,7 +34,8 @@ struct MonitorSummary {
 /// How soon the coordinator needs a result.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Urgency {
-    /// It differs from the previous result, or is a first result that is not Up.
+    /// It differs from the previous result, or is a first result that is not Up. Results that report an
+    /// overload do not count as a change.
     Changed,
     Repeated,
     /// It is Up, after so many Up results that it is not expected to change a vote.
@@ -70,8 +72,10 @@ impl Summaries {
             summary.ups = 0;
             summary.newest = None;
         }
-        let changed = summary.last != outcome;
-        summary.last = outcome;
+        // An overloaded agent alternates between results and skipped or discarded checks, which change no
+        // vote. Sending each immediately would use the CPU time that its checks need.
+        let changed = outcome.1 != Some(ReasonCode::AgentOverload)
+            && mem::replace(&mut summary.last, outcome) != outcome;
         if result.outcome.is_conclusive() {
             summary.extend_streak(result);
         }

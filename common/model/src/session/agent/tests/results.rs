@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::id::MonitorId;
+use crate::outcome::{Reason, ReasonCode};
 use crate::session::agent::retained::GAPS_IN_FLIGHT_MAX;
 use crate::session::coordinator::CREDITS;
 
@@ -20,6 +21,18 @@ fn changed_outcomes_are_sent_immediately_and_others_are_batched() {
         batches(&fixture.on(Input::Produced(on_demand), at(4))),
         [(5, 1)]
     );
+}
+
+#[test]
+fn skipped_checks_are_batched_and_do_not_count_as_a_change() {
+    let skipped = || Outcome::Inconclusive(Reason::new(ReasonCode::AgentOverload, "skipped"));
+    let mut fixture = Fixture::connected();
+    for outcome in [Outcome::Up, skipped(), Outcome::Up, skipped()] {
+        assert!(fixture.produce(1, outcome, at(1)).is_empty());
+    }
+    assert_eq!(batches(&fixture.produce(1, down(), at(1))), [(1, 5)]);
+    assert!(fixture.produce(1, skipped(), at(2)).is_empty());
+    assert_eq!(batches(&fixture.produce(1, Outcome::Up, at(2))), [(6, 2)]);
 }
 
 #[test]
