@@ -45,6 +45,9 @@ pub(crate) const MAILBOX: usize = 4096;
 const BATCH_MAX: usize = 256;
 /// Limits how long a wall clock change can go unnoticed.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
+/// After a batch, timers wait this many times its duration, up to [`SLEEP_MAX`]. If the CPU is short or
+/// commits are slow, timers then share a commit, which leaves more time for the built-in agents.
+const REST_FACTOR: u32 = 8;
 /// A longer gap between two readings of the clock means that the process was suspended.
 const SUSPENDED_AFTER: Duration = Duration::from_secs(10);
 /// After a start or an edit, a due notification waits up to this long for new check results.
@@ -240,8 +243,9 @@ impl Owner {
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
         let mut batch = Vec::with_capacity(BATCH_MAX);
+        let mut rest = Duration::ZERO;
         loop {
-            let sleep = self.sleep();
+            let sleep = self.sleep().max(rest);
             tokio::select! {
                 biased;
                 taken = mailbox.recv_many(&mut batch, BATCH_MAX) => if taken == 0 {
@@ -251,7 +255,10 @@ impl Owner {
                 () = self.dependents.ready(self.context.clock.monotonic()) => {}
                 () = tokio::time::sleep(sleep) => {}
             }
+            let started = self.context.clock.monotonic();
             self.apply(&mut batch).await?;
+            let elapsed = self.context.clock.monotonic().saturating_sub(started);
+            rest = (elapsed * REST_FACTOR).min(SLEEP_MAX);
         }
     }
 
