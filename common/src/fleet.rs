@@ -6,6 +6,7 @@ pub mod backup_failing;
 pub mod budget;
 pub mod built_in;
 pub mod capacity;
+pub mod configuration_rejected;
 pub mod coverage;
 pub mod crash_loop;
 pub mod never_pinged;

@@ -17,6 +17,7 @@ use url::Url;
 use vigilmon_api::web_sessions;
 use vigilmon_api::web_sessions::{Permissions, WebSessions};
 use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::name::Region;
 pub use vigilmon_engine::demo::UNAFFECTED_MONITORS;
 pub use vigilmon_engine::demo::job::DemoJob;
 pub use vigilmon_engine::engine::{Actor, CommandError, Handle};
@@ -55,8 +56,10 @@ const COMPONENT_FAILED: &str = "a critical component of the coordinator failed";
 /// The settings that only `vigilmon up` uses.
 #[derive(Debug, Default)]
 pub struct UpOptions {
-    /// Whether the agents of the configured regions run in this process.
+    /// Whether agents run in this process, for [`Handle::built_in_regions`].
     pub has_built_in_agents: bool,
+    /// The regions that they ran at the previous start in this data directory.
+    pub previous_regions: Vec<Region>,
     /// The address policy of the agents in this process.
     pub probe_addresses: Option<AddressPolicy>,
     /// The names of additional components that readiness waits for.
@@ -273,6 +276,19 @@ impl App {
         let mut settings = self.coordinator.process.settings.subscribe();
         // The process holds the sender, so this cannot fail.
         let _ = settings.wait_for(|it| it.addresses != *known).await;
+    }
+
+    /// Waits for a leadership term whose built-in regions differ from `known`, and returns its engine.
+    pub async fn regions_changed(&self, known: &[Region]) -> Handle {
+        let mut leading = self.coordinator.process.leading.subscribe();
+        loop {
+            let engine = leading.borrow_and_update().clone().map(|it| it.engine);
+            if let Some(engine) = engine.filter(|it| it.built_in_regions() != known) {
+                return engine;
+            }
+            // The process holds the sender, so this cannot fail.
+            let _ = leading.changed().await;
+        }
     }
 
     /// See [`Coordinator::wait`].

@@ -9,13 +9,9 @@ use serde::{Deserialize, Serialize};
 use vigilmon_engine::engine::{Actor, Handle, NewApiToken};
 use vigilmon_runtime::files;
 
-pub use vigilmon_api::api::fleet::BUILT_IN_LABEL;
+use crate::agents_file::AGENTS_FILE;
 
 pub const FILE: &str = "context.toml";
-/// The file in the data directory with the agent tokens of `vigilmon up`, by region.
-pub const AGENTS_FILE: &str = "agents.toml";
-/// The key in [`AGENTS_FILE`] that lists the regions of the last start. It is not a valid region ID.
-pub const LAST_REGIONS: &str = "_regions";
 /// Copied with the keys, so that the CLI and the agents of `vigilmon up` keep their identities.
 pub(crate) const TOKEN_FILES: [&str; 2] = [FILE, AGENTS_FILE];
 /// The label of the file's token, which incidents and the audit log show as the actor. It is not

@@ -22,8 +22,8 @@ use vigilmon_store::keys::Keys;
 use vigilmon_store::postgres::{Cluster, DatabaseUrl, Membership, Session, Status};
 use vigilmon_store::{DataDir, backup, keys};
 
-use crate::agents_file::AgentsFile;
-use crate::context::{AGENTS_FILE, TOKEN_FILES};
+use crate::agents_file::{AGENTS_FILE, AgentsFile};
+use crate::context::TOKEN_FILES;
 
 #[derive(Args, Debug)]
 pub struct CopyArgs {

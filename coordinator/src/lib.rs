@@ -1,7 +1,7 @@
 //! Vigilmon's coordinator: startup, options, and the gRPC and HTTP servers. The stores, the engine, the
 //! API layer and the pages are internal crates in the directories beside `src`.
 
-mod agents_file;
+pub mod agents_file;
 pub mod app;
 pub mod arguments;
 pub mod context;

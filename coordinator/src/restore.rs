@@ -23,8 +23,8 @@ use vigilmon_store::backup::listing::{self, BackupFile};
 use vigilmon_store::tls::{CA_FILE, CA_KEY_FILE};
 use vigilmon_store::{State, secret};
 
-use crate::agents_file::AgentsFile;
-use crate::context::{AGENTS_FILE, TOKEN_FILES};
+use crate::agents_file::{AGENTS_FILE, AgentsFile};
+use crate::context::TOKEN_FILES;
 
 /// Restore a backup into an empty data directory (stop the coordinator first)
 #[derive(Args, Debug)]

@@ -13,15 +13,15 @@ const BYTES_PER_CHECK: u64 = 48 * 1024;
 
 #[must_use]
 pub fn standalone() -> Limits {
-    limits(descriptors::for_checks(), memory_limit(Path::new("/")), 1)
+    limits(descriptors::for_checks(), memory_limit(Path::new("/")))
 }
 
-/// The limits of each agent that shares its process with a coordinator. Call this before the
+/// The combined limits of the agents that share their process with a coordinator. Call this before the
 /// coordinator starts, because it reduces the connection limits of the listeners.
 #[must_use]
-pub fn reserve_built_in(agents: usize) -> Limits {
+pub fn reserve_built_in() -> Limits {
     let descriptors = descriptors::set_aside_for_checks();
-    limits(descriptors, memory_limit(Path::new("/")), agents as u64)
+    limits(descriptors, memory_limit(Path::new("/")))
 }
 
 /// The size limit of a download: `wanted` bytes, or an eighth of the memory limit if that is less. Checks may
@@ -32,9 +32,9 @@ pub fn download_max(wanted: usize) -> usize {
     share.map_or(wanted, |it| it.min(wanted))
 }
 
-fn limits(descriptors: u64, memory: Option<u64>, agents: u64) -> Limits {
+fn limits(descriptors: u64, memory: Option<u64>) -> Limits {
     let by_memory = memory.unwrap_or(u64::MAX) / 2 / BYTES_PER_CHECK;
-    let checks = u32::try_from(descriptors.min(by_memory) / agents.max(1));
+    let checks = u32::try_from(descriptors.min(by_memory));
     Limits {
         checks: checks.unwrap_or(u32::MAX).clamp(1, CHECKS_MAX),
         ..Limits::default()
@@ -72,11 +72,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_scarcer_resource_is_divided_among_the_agents() {
-        assert_eq!(limits(900, Some(1 << 30), 3).checks, 300);
-        assert_eq!(limits(60_000, Some(96 << 20), 1).checks, 1024);
-        assert_eq!(limits(1 << 20, None, 1).checks, CHECKS_MAX);
-        assert_eq!(limits(0, None, 0).checks, 1);
+    fn the_scarcer_resource_determines_the_limit() {
+        assert_eq!(limits(900, Some(1 << 30)).checks, 900);
+        assert_eq!(limits(60_000, Some(96 << 20)).checks, 1024);
+        assert_eq!(limits(1 << 20, None).checks, CHECKS_MAX);
+        assert_eq!(limits(0, None).checks, 1);
     }
 
     #[test]

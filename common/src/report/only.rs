@@ -59,7 +59,7 @@ impl ReportUpdate {
     }
 
     /// Lets the update of a stored channel proceed without a choice, and returns the warning, if
-    /// any. Rejecting a file would stop `up -f` after an edit in the dashboard.
+    /// any. Otherwise, an edit in the dashboard could make an unchanged file invalid.
     #[must_use]
     pub fn proceed_without(&mut self, choice: MissingChoice) -> Option<String> {
         match choice {

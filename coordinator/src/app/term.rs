@@ -28,6 +28,7 @@ use super::process::Process;
 use super::provision::Provisioner;
 use super::services::ServiceBuilder;
 use super::{LeaderState, settings};
+use crate::agents_file;
 use crate::forward::Role;
 use crate::grpc::agent::AgentSessions;
 use crate::grpc::{self, Coordinators};
@@ -100,8 +101,9 @@ impl Term {
             ..Constants::default()
         };
         let retention = options.retention;
+        let regions = self.regions(&state);
         let built_in = match process.local.has_built_in_agents {
-            true => options.regions.clone(),
+            true => regions.clone(),
             false => Vec::new(),
         };
         let engine =
@@ -117,7 +119,7 @@ impl Term {
             }
             !is_foreign
         };
-        for region in options.regions.iter().filter(|it| is_available(it)) {
+        for region in regions.iter().filter(|it| is_available(it)) {
             engine
                 .add_region(Actor::coordinator(), region.clone())
                 .await?;
@@ -150,6 +152,23 @@ impl Term {
         let run = settings::send_mailings(Arc::clone(process), engine.clone(), lease, stop);
         self.notifier.spawn("mailing sender", Policy::Critical, run);
         Ok(engine)
+    }
+
+    /// The regions that must exist. The built-in ones can differ between terms, because other leaders add
+    /// theirs.
+    fn regions(&self, state: &State) -> Vec<Region> {
+        let Process {
+            options,
+            local,
+            clock,
+            ..
+        } = &*self.process;
+        if !local.has_built_in_agents || !options.regions.is_empty() {
+            return options.regions.clone();
+        }
+        let stored = agents_file::built_in_regions(state.agent_tokens.values(), clock.now());
+        let is_shared = options.store.is_some();
+        agents_file::default_regions(&local.previous_regions, stored, is_shared, local.demo)
     }
 
     /// Starts serving requests as the leader.

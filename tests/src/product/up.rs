@@ -344,14 +344,10 @@ fn launch(
         .args(&options.arguments)
         .directory(directory)
         .within(&options.within);
-    if !is_standalone && !data(directory).join("agents.toml").exists() {
+    let is_new = !data(directory).join("agents.toml").exists();
+    if !is_standalone && is_new && !options.has_default_region {
         // The flag and the variable in `options` override this.
-        match (options.has_default_region, database) {
-            (false, _) => plan = plan.env("VIGILMON_REGIONS", REGIONS.join(",")),
-            // PostgreSQL has another default.
-            (true, Some(_)) => plan = plan.env("VIGILMON_REGIONS", "local"),
-            (true, None) => {}
-        }
+        plan = plan.env("VIGILMON_REGIONS", REGIONS.join(","));
     }
     let http = format!("127.0.0.1:{http}");
     let grpc = format!("127.0.0.1:{grpc}");

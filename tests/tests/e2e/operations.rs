@@ -14,6 +14,7 @@ mod hosts;
 mod idle_connections;
 mod key_files;
 mod provisioning;
+mod rejected_files;
 mod restarts;
 mod restores;
 pub(crate) mod secrets;

@@ -291,6 +291,8 @@ crate::keyword_enum! {
         AlertsUnreported = "alerts_unreported";
         /// Automatic backups fail, and none is recent. Never the reason of an outcome.
         BackupFailing = "backup_failing";
+        /// `vigilmon up` could not apply its files. Never the reason of an outcome.
+        ConfigurationRejected = "configuration_rejected";
     }
 }
 

@@ -3,24 +3,19 @@
 //! The agents connect to the gRPC port over TLS and authenticate with tokens, using the same code
 //! as in a distributed deployment.
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use tokio_util::sync::CancellationToken;
 use vigilmon_agent::check::references;
 use vigilmon_agent::flags::{CheckFlags, CheckOptions};
-use vigilmon_agent::{Agent, Coordinators};
 use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::fleet::configuration_rejected;
 use vigilmon_common::monitor::HostPort;
-use vigilmon_common::name::{Name, Region};
 use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::Secret;
-use vigilmon_common::schedule::Limits;
-use vigilmon_coordinator::app::{App, Coordinator, UpOptions};
-use vigilmon_coordinator::health;
+use vigilmon_coordinator::app::{Coordinator, UpOptions};
 use vigilmon_coordinator::options::{DaemonFlags, Flags, Options, StorageFlags};
+use vigilmon_coordinator::{agents_file, health};
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
 use vigilmon_runtime::settings::{Settings, all_over};
 use vigilmon_runtime::signals::Signals;
@@ -32,7 +27,9 @@ use crate::configuration::{self, ParsedFiles};
 use crate::context::{Context, secret};
 use crate::failure::{Failure, exit};
 use crate::output;
+use agents::{AgentSettings, Agents};
 
+mod agents;
 pub(super) mod daemons;
 mod demo;
 #[cfg(test)]
@@ -51,8 +48,8 @@ mod welcome;
 pub(crate) struct UpArgs {
     #[command(flatten)]
     flags: Flags,
-    /// Regions to run a local agent for (comma-separated) [default: those of the previous start;
-    /// initially local, or us-east,eu-west,ap-southeast with --demo or --store]
+    /// Regions to run a local agent for (comma-separated) [default: those that it ran before;
+    /// initially local, or us-east,eu-west,ap-southeast with --demo]
     #[arg(
         long,
         value_name = "A,B,C",
@@ -117,7 +114,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
     let specified = all_over("--references", &args.references, Vec::new());
     let references = references::read(&specified, &mut problems);
     let checks = args.checks.check(&mut Settings::default(), &mut problems);
-    let (mut options, logging) = match checked {
+    let (options, logging) = match checked {
         Ok(checked) if problems.is_empty() => checked,
         _ => {
             output::problems(&problems);
@@ -138,34 +135,21 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         output::error(&error.to_string(), "");
         return Ok(exit::USAGE);
     }
-    let read = || {
-        let code = args
-            .setup_code
-            .as_deref()
-            .filter(|code| !code.trim().is_empty());
-        let code = code.map(|code| secret("--setup-code", code)).transpose()?;
-        Ok::<_, Failure>((read_configuration(&args.files)?, code))
-    };
-    let (desired, setup_code) = match read() {
-        Ok(inputs) => inputs,
+    let code = args.setup_code.as_deref();
+    let code = code.filter(|code| !code.trim().is_empty());
+    let setup_code = match code.map(|code| secret("--setup-code", code)).transpose() {
+        Ok(code) => code,
         Err(failure) => {
             output::failure(&failure);
             return Ok(failure.code);
         }
     };
-    if args.regions.is_empty() {
-        options.regions = regions::defaults(&options, args.demo)?;
-    }
+    let files = (!args.files.is_empty()).then(|| read_configuration(&args.files));
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
     match runtime.block_on(serve(
-        options,
-        &references,
-        checks,
-        args.demo,
-        setup_code,
-        desired,
+        options, references, checks, args.demo, setup_code, files,
     ))? {
         None => Ok(exit::DONE),
         Some(failure) => {
@@ -181,52 +165,56 @@ async fn check_health(options: &Options) -> anyhow::Result<()> {
     health::check(options).await
 }
 
-/// Reads the configuration files, so that their errors are reported before anything starts.
-fn read_configuration(files: &[PathBuf]) -> Result<Option<ParsedFiles>, Failure> {
-    if files.is_empty() {
-        return Ok(None);
-    }
+fn read_configuration(files: &[PathBuf]) -> Result<ParsedFiles, Failure> {
     let read = configuration::read(files)?;
     if read.problems.is_empty() {
-        Ok(Some(read))
+        Ok(read)
     } else {
         Err(super::configuration::validation_failure(&read.problems))
     }
 }
 
 /// Applies the configuration over gRPC, like `vigilmon apply`.
-async fn apply(desired: ParsedFiles, context: &Path) -> Result<(), Failure> {
+async fn apply(files: Result<ParsedFiles, Failure>, context: &Path) -> Result<(), Failure> {
+    let files = files?;
     let client = Client::connect(&Context::of_file(context)?).await?;
-    let lines = super::configuration::apply_at_start(desired, &client).await?;
+    let lines = super::configuration::apply_at_start(files, &client).await?;
     output::lines(&lines);
     Ok(())
 }
 
-/// Runs until a shutdown signal. Returns the failure if the configuration cannot be applied.
+/// Runs until a shutdown signal. If the files cannot be applied, it returns their failure only where
+/// exiting stops no check: on a standby, which halts a rolling update, and in an empty installation.
 async fn serve(
     options: Options,
-    references: &[HostPort],
+    references: Vec<HostPort>,
     checks: CheckOptions,
     demo: bool,
     setup_code: Option<String>,
-    mut desired: Option<ParsedFiles>,
+    mut files: Option<Result<ParsedFiles, Failure>>,
 ) -> anyhow::Result<Option<Failure>> {
-    let agents = Supervisor::new(CancellationToken::new());
-    let stop = Signals::listen()?.watch(&agents);
-    let clock = SystemClock::shared();
-    let regions = options.regions.clone();
+    let settings = AgentSettings {
+        references,
+        checks,
+        limits: vigilmon_runtime::capacity::reserve_built_in(),
+        threads: vigilmon_agent::Threads::of_runtime(),
+        clock: SystemClock::shared(),
+        tasks: Supervisor::new(CancellationToken::new()),
+    };
+    let AgentSettings { clock, tasks, .. } = &settings;
+    let stop = Signals::listen()?.watch(tasks);
     let local = UpOptions {
         has_built_in_agents: true,
+        previous_regions: agents_file::previous_regions(&agents_file::read(&options.data)?),
         probe_addresses: Some(probe_addresses(&options)),
-        waits_for: regions.iter().map(agent_description).collect(),
+        waits_for: vec![agents::READINESS.to_owned()],
         demo,
     };
-    let limits = vigilmon_runtime::capacity::reserve_built_in(regions.len());
-    let coordinator = Coordinator::start(options, local, SharedClock::clone(&clock)).await?;
+    let coordinator = Coordinator::start(options, local, SharedClock::clone(clock)).await?;
     if let Some(context) = coordinator.wait_until_serving(&stop).await {
         // Apply now. Applying at failover would undo the edits made in the meantime.
-        if let Some(desired) = desired.take()
-            && let Err(failure) = apply(desired, &context).await
+        if let Some(files) = files.take()
+            && let Err(failure) = apply(files, &context).await
         {
             coordinator.shut_down().await?;
             return Ok(Some(failure));
@@ -238,57 +226,60 @@ async fn serve(
     let Some(app) = coordinator.once_leading(&stop).await? else {
         return Ok(None);
     };
-    let tokens = regions::tokens(&app.data, &regions, &app.engine).await?;
-    let threads = vigilmon_agent::Threads::of_runtime();
-    let start_agents = |addresses: &AddressPolicy| -> anyhow::Result<Vec<Agent>> {
-        let start = |region| {
-            let options = agent_options(&app, region, &tokens, addresses, references, limits)?;
-            let (checks, clock) = (checks.clone(), SharedClock::clone(&clock));
-            let threads = threads.clone();
-            let agent = Agent::start(options, None, checks, threads, clock, &agents)?;
-            Ok(agent)
-        };
-        regions.iter().map(start).collect()
-    };
-    let mut addresses = app.addresses();
-    let mut started = start_agents(&addresses)?;
+    let mut agents = Agents::start(&app, &app.engine, &settings).await?;
+    let was_empty = app.engine.is_installation_empty();
     if let Some(demo) = &app.demo
         && let Some(job) = Box::pin(demo::prepare(&app, demo)).await?
     {
-        let run = job.run(SharedClock::clone(&clock), agents.stop_token());
-        agents.spawn("demo job", Policy::BestEffort, run);
+        let run = job.run(SharedClock::clone(clock), tasks.stop_token());
+        tasks.spawn("demo job", Policy::BestEffort, run);
     }
-    let failure = match desired {
-        Some(desired) => {
-            wait_for_sessions(&started).await;
-            apply(desired, &app.context).await.err()
+    let mut rejection = match files {
+        Some(files) => {
+            agents.wait_briefly().await;
+            apply(files, &app.context).await.err()
         }
         None => None,
     };
+    let failure = rejection.take_if(|_| was_empty);
     if failure.is_none() {
+        let stage = configuration_rejected::after_start(rejection.is_some());
+        if let Err(error) = app.engine.set_stage(stage).await {
+            output::error(
+                &format!("cannot update the incident about the files: {error}"),
+                "",
+            );
+        }
         let setup = setup::offer(&app, setup_code.as_deref());
         let ended = async || {
             tokio::select! {
                 () = app.wait(&stop) => {}
-                () = agents.failed_token().cancelled_owned() => {}
+                () = tasks.failed_token().cancelled_owned() => {}
             }
         };
         tokio::select! {
-            () = connected(&app, &regions, &started) => welcome::print(&app, &regions, &addresses, &setup),
+            () = agents.connected() => {
+                welcome::print(&app, &agents.regions, &agents.addresses, &setup);
+                app.readiness.there(agents::READINESS);
+            }
             () = ended() => {}
         }
+        if let Some(rejection) = rejection {
+            output::failure(&rejection);
+            output::note(
+                "note: the previous settings remain in effect; fix the files, and restart",
+            );
+        }
         loop {
-            tokio::select! {
+            let change = tokio::select! {
                 () = ended() => break,
-                () = app.addresses_changed(&addresses) => {}
-            }
-            stop_agents(started).await;
-            addresses = app.addresses();
-            started = start_agents(&addresses)?;
+                change = agents.next_change(&app) => change,
+            };
+            agents = agents.replace(change, &app, &settings).await?;
         }
     }
-    stop_agents(started).await;
-    let failed = agents.has_failed();
+    agents.stop().await;
+    let failed = tasks.has_failed();
     app.shut_down().await?;
     anyhow::ensure!(!failed, "an agent failed");
     Ok(failure)
@@ -302,68 +293,4 @@ fn probe_addresses(options: &Options) -> AddressPolicy {
         false => AddressPolicy::new(Vec::new()),
     };
     policy.with(options.allow_net.iter().copied())
-}
-
-fn agent_description(region: &Region) -> String {
-    format!("the agent of {region}")
-}
-
-fn agent_options(
-    app: &App,
-    region: &Region,
-    tokens: &BTreeMap<String, String>,
-    addresses: &AddressPolicy,
-    references: &[HostPort],
-    limits: Limits,
-) -> anyhow::Result<vigilmon_agent::Options> {
-    Ok(vigilmon_agent::Options {
-        coordinators: Coordinators::parse(&[&format!("https://{}", reachable(app.grpc))])?,
-        region: region.clone(),
-        name: Name::parse(&format!("{region}-1"))?,
-        token: Secret::new(tokens.get(region.as_str()).cloned().unwrap_or_default()),
-        ca: Some(app.ca.clone().into_bytes()),
-        addresses: addresses.clone(),
-        limits,
-        references: references.to_vec(),
-    })
-}
-
-/// Stops the agents concurrently, so that their timeouts do not add up.
-async fn stop_agents(agents: Vec<Agent>) {
-    futures_util::future::join_all(agents.into_iter().map(Agent::stop)).await;
-}
-
-/// Waits until every agent has a session.
-async fn connected(app: &App, regions: &[Region], agents: &[Agent]) {
-    for (region, agent) in regions.iter().zip(agents) {
-        let mut status = agent.status();
-        if status.wait_for(|status| status.connected).await.is_err() {
-            // The agent has stopped, so the server never becomes ready.
-            std::future::pending::<()>().await;
-        }
-        app.readiness.there(&agent_description(region));
-    }
-}
-
-/// Gives the agents time to connect, so that `apply` does not warn about regions without agents.
-async fn wait_for_sessions(agents: &[Agent]) {
-    const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
-    let all = async {
-        for agent in agents {
-            // If the agent has ended, the supervisor reports it.
-            let _ = agent.status().wait_for(|status| status.connected).await;
-        }
-    };
-    // After the timeout, the warning is accurate.
-    let _ = tokio::time::timeout(TIMEOUT, all).await;
-}
-
-/// The address for connecting to a listener from this machine.
-fn reachable(listen: SocketAddr) -> SocketAddr {
-    let ip = match listen.ip() {
-        ip if !ip.is_unspecified() => ip,
-        std::net::IpAddr::V4(_) => std::net::Ipv4Addr::LOCALHOST.into(),
-        std::net::IpAddr::V6(_) => std::net::Ipv6Addr::LOCALHOST.into(),
-    };
-    SocketAddr::new(ip, listen.port())
 }

@@ -20,6 +20,7 @@ use vigilmon_tests::{namespaces, wait};
 
 use crate::fixture::{HOOK, WAIT_TIMEOUT};
 
+mod built_in;
 mod connecting;
 mod copying;
 mod database_faults;

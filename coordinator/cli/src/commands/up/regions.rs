@@ -1,67 +1,25 @@
-//! The built-in regions and their agent tokens, which the data directory keeps between starts.
+//! Creates the agent tokens of the built-in regions, and removes the regions that no longer run.
 
-use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
 use anyhow::Context as _;
 use vigilmon_common::name::Region;
+use vigilmon_common::redact::Secret;
+use vigilmon_coordinator::agents_file::{self, AGENTS_FILE, BUILT_IN_LABEL, LAST_REGIONS};
 use vigilmon_coordinator::app::{Actor, CommandError, Handle};
-use vigilmon_coordinator::context::{AGENTS_FILE, BUILT_IN_LABEL, LAST_REGIONS, write_private};
-use vigilmon_coordinator::options::Options;
+use vigilmon_coordinator::context::write_private;
 
 use crate::output;
 
-/// One host is one location.
-const LOCAL_REGION: &str = "local";
-/// The regions of the demo, and the default up to version 0.9.
-const SIMULATED_REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
-
-/// The regions to run without `--regions`.
-pub(super) fn defaults(options: &Options, is_demo: bool) -> anyhow::Result<Vec<Region>> {
-    let saved = read_agents_file(&options.data.join(AGENTS_FILE))?;
-    // A new standby has no file. With `local`, it would leave the regions of an older cluster
-    // unchecked after a failover.
-    Ok(previous_regions(&saved, is_demo || options.store.is_some()))
-}
-
-/// An unreadable file is an error, because the regions would otherwise change unnoticed. An
-/// inaccessible directory is left to the coordinator, whose error has the fix.
-fn read_agents_file(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
-    if !path.exists() {
-        return Ok(BTreeMap::new());
-    }
-    let bytes = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
-    toml::from_str(&String::from_utf8_lossy(&bytes)).with_context(|| {
-        format!(
-            "{} is corrupt; remove it to generate new agent tokens, and specify `--regions` once",
-            path.display()
-        )
-    })
-}
-
-/// The regions of the previous start, or the default ones before the first.
-fn previous_regions(saved: &BTreeMap<String, String>, defaults_to_three: bool) -> Vec<Region> {
-    let has_simulated = SIMULATED_REGIONS.iter().all(|id| saved.contains_key(*id));
-    let ids: Vec<&str> = match saved.get(LAST_REGIONS) {
-        Some(ids) => ids.split(',').collect(),
-        None if saved.is_empty() && !defaults_to_three => vec![LOCAL_REGION],
-        None if saved.is_empty() || has_simulated => SIMULATED_REGIONS.into(),
-        // Older versions saved only a token for each region that they ever ran.
-        None => saved.keys().map(String::as_str).collect(),
-    };
-    ids.into_iter().flat_map(Region::parse).collect()
-}
-
-/// Returns the tokens of the local agents, replacing missing or revoked ones. They are saved so
+/// Returns the token of each region, replacing missing or revoked ones. They are saved so
 /// that the agents keep their identity across restarts. Unused regions of earlier starts are removed.
 pub(super) async fn tokens(
     data: &Path,
     regions: &[Region],
     engine: &Handle,
-) -> anyhow::Result<BTreeMap<String, String>> {
+) -> anyhow::Result<Vec<Secret>> {
     let path = data.join(AGENTS_FILE);
-    let saved = read_agents_file(&path)?;
+    let saved = agents_file::read(data)?;
     let mut tokens = saved.clone();
     let ids: Vec<&str> = regions.iter().map(Region::as_str).collect();
     tokens.insert(LAST_REGIONS.to_owned(), ids.join(","));
@@ -90,7 +48,7 @@ pub(super) async fn tokens(
         write_private(&path, &toml::to_string(&tokens)?)
             .with_context(|| format!("cannot write {}", path.display()))?;
     }
-    Ok(tokens)
+    Ok(ids.iter().map(|id| Secret::new(&tokens[*id])).collect())
 }
 
 /// Removes a region that no longer runs, because new monitors would wait for its vote. Returns false if
@@ -109,33 +67,4 @@ async fn retire(engine: &Handle, region: &Region, token: &str) -> Result<bool, C
         Err(error) => return Err(error),
     }
     Ok(true)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_default_applies_only_without_saved_regions() {
-        let older = "ap-southeast = 'a'\neu-west = 'b'\nlab = 'c'\nus-east = 'd'";
-        for (file, defaults_to_three, expected) in [
-            ("", false, &["local"][..]),
-            ("", true, &SIMULATED_REGIONS[..]),
-            ("_regions = 'local'", true, &["local"][..]),
-            ("_regions = 'a,b'", false, &["a", "b"][..]),
-            (older, false, &SIMULATED_REGIONS[..]),
-        ] {
-            let regions = previous_regions(&toml::from_str(file).unwrap(), defaults_to_three);
-            let ids = Vec::from_iter(regions.iter().map(Region::as_str));
-            assert_eq!(ids, expected, "{file}");
-        }
-    }
-
-    #[test]
-    fn a_file_that_is_not_text_is_corrupt_instead_of_empty() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        fs::write(&file, b"\xff\xfe").unwrap();
-        let error = read_agents_file(file.path()).unwrap_err().to_string();
-        assert!(error.contains("specify `--regions` once"), "{error}");
-    }
 }

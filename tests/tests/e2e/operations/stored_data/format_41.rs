@@ -121,6 +121,8 @@ fn the_original_file_and_the_exports_apply_without_changes() {
             assert_eq!(applied(&cli, &text, "").out, "no changes\n", "{text}");
         }
         assert_same_settings(&expected_output(), &cli);
+        let incidents = json(&cli, "incident list").to_string();
+        assert!(!incidents.contains("configuration_rejected"), "{incidents}");
     }
 }
 

@@ -18,7 +18,7 @@ use vigilmon_proto::v1::check_kind::Kind as Check;
 use vigilmon_proto::v1::monitor_spec::Kind;
 
 use super::Entry;
-use crate::commands::up::reachable;
+use crate::commands::up::agents::reachable;
 
 const SITE_INTERVAL: Duration = Duration::from_secs(2);
 const OTHER_INTERVAL: Duration = Duration::from_secs(10);
