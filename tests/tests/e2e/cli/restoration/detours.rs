@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use vigilmon_tests::background;
 use vigilmon_tests::cli::{Cli, Done};
 use vigilmon_tests::command_line::{self, fails, ok, words};
-use vigilmon_tests::receiver::{Receiver, SECRET};
+use vigilmon_tests::receiver::{Delivery, Receiver, SECRET};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 
@@ -168,6 +168,49 @@ fn a_rename_in_the_file_is_rejected_until_the_objects_are_renamed() {
     site.apply(&["shop"]);
     site.apply(&["api-prod"]);
     assert_eq!(site.id("api-prod").unwrap(), site.original["ids"][0]);
+}
+
+#[test]
+fn a_rename_is_suggested_only_if_the_pair_is_certain() {
+    let site = Site::start();
+    let file = |jobs: &[(&str, &str, Option<&str>)]| {
+        let jobs = jobs.iter().map(|(name, every, token)| {
+            let mut job = json!({"name": name, "every": every, "labels": {"team": "data"}});
+            token.inspect(|token| job["token"] = json!(token));
+            job
+        });
+        json!({"heartbeats": Vec::from_iter(jobs)}).to_string()
+    };
+    let prune = |jobs: &[_]| apply(&site.cli, &file(jobs), "--prune --label team=data");
+    prune(&[("db", "1d", None), ("files", "1d", None)]);
+    site.ok("route add jobs --monitor db --to pager");
+    let url = show(&site.cli, "heartbeat", "db")["ping_url"].clone();
+    let url = url.as_str().unwrap();
+    let token = url.rsplit('/').next();
+
+    let rejected = prune(&[("files-backup", "1d", None), ("db-backup", "1d", None)]);
+    assert!(rejected.err.contains("as `db`, `files`,"), "{rejected:#?}");
+    let general = ["heartbeat edit OLD --rename NEW"; 2];
+    assert_eq!(suggested(&rejected, "to rename it"), general);
+    let rejected = prune(&[("files", "1d", None), ("a", "1d", None), ("b", "1d", None)]);
+    assert_eq!(suggested(&rejected, "to rename it"), general);
+
+    let renamed = [("files-backup", "1d", None), ("db-backup", "2d", token)];
+    let rejected = prune(&renamed);
+    let commands = suggested(&rejected, "to rename it");
+    assert_eq!(
+        commands,
+        [
+            "heartbeat edit files --rename files-backup",
+            "heartbeat edit db --rename db-backup"
+        ]
+    );
+    commands.iter().for_each(|it| drop(site.ok(it)));
+    assert_eq!(prune(&renamed).code, 0);
+    background::get(&format!("{url}/fail")).unwrap();
+    let is_page = |it: &Delivery| it.monitor() == "db-backup";
+    site.receiver
+        .wait_for("pager", "the failure", WAIT_TIMEOUT, is_page);
 }
 
 #[test]

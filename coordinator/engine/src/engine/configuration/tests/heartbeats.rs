@@ -208,7 +208,7 @@ fn a_new_name_for_a_pruned_target_or_schedule_is_rejected() {
         }
     };
     let current = after(&file(&["api", "kept"], &["db backup", "sync"]));
-    let mut renamed = file(&["kept", "api-prod"], &["dump"]);
+    let mut renamed = file(&["kept", "api-prod"], &["dump", "sync"]);
     let problems = planned(&current, &renamed).unwrap_err();
     let reported = Vec::from_iter(problems.as_slice().iter().map(ToString::to_string));
     assert_eq!(
@@ -237,7 +237,7 @@ fn a_new_name_for_a_pruned_target_or_schedule_is_rejected() {
     let plan = planned(&current, &renamed).unwrap();
     assert_eq!(
         (plan.removed_monitors.len(), plan.removed_heartbeats.len()),
-        (1, 2)
+        (1, 1)
     );
 }
 

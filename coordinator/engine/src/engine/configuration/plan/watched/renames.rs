@@ -4,14 +4,16 @@
 //! instead: unrelated jobs often have equal settings, and the pings of a retired job would keep its
 //! replacement up.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::Hash;
+use std::rc::Rc;
 
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::shell::shell_word;
+use vigilmon_common::text::abbreviated;
 use vigilmon_store::undo::ObjectKind;
 
 use crate::engine::configuration::DesiredConfiguration;
@@ -30,61 +32,109 @@ impl Planner<'_> {
             it.before.is_none() && !is_restored(ObjectKind::Monitor, &it.after.spec.name)
         });
         let renames = find_renames(
+            "target",
             plan.removed_monitors.iter().map(|it| target(it)),
             created.map(|it| target(&it.after)),
         );
         let names = input.monitors.outlines.iter().map(|it| it.name.as_deref());
-        self.problems
-            .extend(problems("monitor", "target", names, &renames));
+        self.problems.extend(problems("monitor", names, &renames));
 
-        let schedule = |it: &Heartbeat| (it.spec.name.clone(), it.spec.schedule.to_string());
         let created = plan.heartbeats.iter().filter(|it| {
             it.before.is_none() && !is_restored(ObjectKind::Heartbeat, &it.after.spec.name)
         });
-        let renames = find_renames(
-            plan.removed_heartbeats.iter().map(|it| schedule(it)),
-            created.map(|it| schedule(&it.after)),
-        );
+        let pruned = plan.removed_heartbeats.iter().map(|it| &**it).collect();
+        let renames = find_heartbeat_renames(pruned, created.map(|it| &*it.after).collect());
         let names = desired.heartbeats.iter().map(|it| it.name.as_deref());
-        self.problems
-            .extend(problems("heartbeat", "schedule", names, &renames));
+        self.problems.extend(problems("heartbeat", names, &renames));
     }
 }
 
-/// Maps the name of each created object to that of the first pruned one with the same key.
+/// The pruned objects that a created one may replace.
+struct Rename {
+    /// What they have in common.
+    setting: &'static str,
+    old: Rc<[Name]>,
+    /// Whether no other object, pruned or created, has that setting.
+    is_certain: bool,
+}
+
+/// A ping token identifies a job, so only the heartbeats that share none are paired by schedule.
+fn find_heartbeat_renames(
+    mut pruned: Vec<&Heartbeat>,
+    mut created: Vec<&Heartbeat>,
+) -> BTreeMap<Name, Rename> {
+    let tokens = |all: &[&Heartbeat]| {
+        let of_each = all.iter().flat_map(|it| {
+            let digests = it.tokens.iter().map(|token| token.digest);
+            digests.map(|digest| (it.spec.name.clone(), digest))
+        });
+        Vec::from_iter(of_each)
+    };
+    let mut renames = find_renames("ping token", tokens(&pruned), tokens(&created));
+    let paired = BTreeSet::from_iter(renames.values().flat_map(|it| &*it.old));
+    pruned.retain(|it| !paired.contains(&it.spec.name));
+    created.retain(|it| !renames.contains_key(&it.spec.name));
+    let schedule = |it: &Heartbeat| (it.spec.name.clone(), it.spec.schedule.to_string());
+    let [pruned, created] = [pruned, created].map(|all| all.into_iter().map(schedule));
+    renames.extend(find_renames("schedule", pruned, created));
+    renames
+}
+
+/// Finds, by name, the created objects that have the key of a pruned one.
 fn find_renames<K: Eq + Hash>(
-    pruned: impl Iterator<Item = (Name, K)>,
-    created: impl Iterator<Item = (Name, K)>,
-) -> BTreeMap<Name, Name> {
-    let mut by_key = HashMap::new();
+    setting: &'static str,
+    pruned: impl IntoIterator<Item = (Name, K)>,
+    created: impl IntoIterator<Item = (Name, K)>,
+) -> BTreeMap<Name, Rename> {
+    let mut by_key: HashMap<K, (Vec<Name>, Vec<Name>)> = HashMap::new();
     for (name, key) in pruned {
-        by_key.entry(key).or_insert(name);
+        by_key.entry(key).or_default().0.push(name);
     }
     if by_key.is_empty() {
         return BTreeMap::new();
     }
-    created
-        .filter_map(|(name, key)| Some((name, by_key.get(&key)?.clone())))
-        .collect()
+    for (name, key) in created {
+        by_key.entry(key).and_modify(|(_, new)| new.push(name));
+    }
+    let renames = by_key.into_values().flat_map(|(old, new)| {
+        let is_certain = old.len() == 1 && new.len() == 1;
+        let old = Rc::from(old);
+        new.into_iter().map(move |name| {
+            let rename = Rename {
+                setting,
+                old: Rc::clone(&old),
+                is_certain,
+            };
+            (name, rename)
+        })
+    });
+    renames.collect()
 }
 
 /// One problem for each rename. `names` are those of the definitions, in their order.
 fn problems<'a>(
     kind: &str,
-    setting: &str,
     names: impl Iterator<Item = Option<&'a str>>,
-    renames: &BTreeMap<Name, Name>,
+    renames: &BTreeMap<Name, Rename>,
 ) -> Problems {
     let mut problems = Problems::none();
     for (index, name) in names.enumerate() {
         let name = name.and_then(|it| Name::parse(it).ok());
-        let Some((new, old)) = name.and_then(|it| renames.get_key_value(&it)) else {
+        let Some((new, rename)) = name.and_then(|it| renames.get_key_value(&it)) else {
             continue;
         };
+        let quoted = Vec::from_iter(rename.old.iter().map(|it| format!("`{it}`")));
+        let listed = abbreviated(quoted.iter().map(String::as_str));
+        let its = if quoted.len() == 1 { "its" } else { "their" };
         let message = format!(
-            "`{new}` has the same {setting} as `{old}`, which would be pruned with its history and routes"
+            "`{new}` has the same {} as {listed}, which would be pruned with {its} history and routes",
+            rename.setting
         );
-        let (new, old) = (shell_word(new.as_str()), shell_word(old.as_str()));
+        // A wrong pair would report the failures of one job under the name of another.
+        let [old, new] = match rename.is_certain {
+            true => [&rename.old[0], new].map(|it| shell_word(it.as_str()).to_string()),
+            false => ["OLD", "NEW"].map(str::to_owned),
+        };
         let remedy = format!(
             "to rename it, first run `vigilmon {kind} edit {old} --rename {new}`; \
              to replace it, first run `vigilmon {kind} remove {old}`"
