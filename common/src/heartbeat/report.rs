@@ -18,8 +18,8 @@
 //! body they usually mean something else, such as an HTTP status.
 //!
 //! Empty values (usually unset shell variables) and invalid JSON are ignored, with a warning to the
-//! sender. So is an unrecognized value in a body. In a query, it is usually one of the many words
-//! for a job that did not succeed, such as `cancelled`, and so becomes [`Report::unrecognized`].
+//! sender. So is an unrecognized value in a body, except for [`UNFINISHED_STATES`]. In a query, it is
+//! usually one of the many words for a job that did not succeed, and so becomes [`Report::unrecognized`].
 
 use std::fmt;
 
@@ -70,9 +70,20 @@ const WORDS: [(&str, Signal); 32] = [
 
 /// Unrecognized values that do not indicate a failure. They are not in [`WORDS`], where they would
 /// override a failure in the body.
-const HARMLESS_VALUES: [&str; 13] = [
+const HARMLESS_VALUES: [&str; 14] = [
     "0", "200", "204", "active", "alive", "online", "pass", "yes", "pending", "queued", "running",
-    "skipped", "starting",
+    "skipped", "starting", "tick",
+];
+
+/// Unrecognized states that indicate a failure even in a body. They are not in [`WORDS`], where they would
+/// override `"success": true` or `exit_code=0`.
+const UNFINISHED_STATES: [&str; 6] = [
+    "cancelled",
+    "canceled",
+    "aborted",
+    "killed",
+    "timed_out",
+    "exit-code",
 ];
 
 /// Each parameter's name and type, and whether it also counts in a body.
@@ -131,7 +142,7 @@ pub struct Report {
     /// The run ID.
     pub rid: Option<Box<str>>,
     pub message: Option<String>,
-    /// A failure message that quotes the query's first unrecognized result. The ping is a failure
+    /// A failure message that quotes the first unrecognized result. The ping is a failure
     /// if it has one and no signal.
     pub unrecognized: Option<String>,
     /// Warnings about invalid input.
@@ -350,9 +361,13 @@ impl Report {
                 return;
             }
         };
+        let may_be_failure = match in_body {
+            true => kind == ParameterKind::State && is_among(value, &UNFINISHED_STATES),
+            false => name != SNITCH_EXIT_CODE && !is_harmless(value),
+        };
         match signal {
             Some(signal) => self.signal = Some(prevailing_signal(self.signal, signal)),
-            None if in_body || name == SNITCH_EXIT_CODE || is_harmless(value) => {
+            None if !may_be_failure => {
                 self.add_warning(IgnoredInput(Cause::Value { name, kind }));
             }
             None => {
@@ -393,8 +408,11 @@ fn parse_status(text: &str) -> Option<Signal> {
 
 /// Whether a value that is invalid for its parameter still suggests a healthy job.
 fn is_harmless(text: &str) -> bool {
-    let mut harmless = HARMLESS_VALUES.into_iter();
-    harmless.any(|it| it.eq_ignore_ascii_case(text)) || parse_status(text) == Some(Signal::Success)
+    is_among(text, &HARMLESS_VALUES) || parse_status(text) == Some(Signal::Success)
+}
+
+fn is_among(text: &str, words: &[&str]) -> bool {
+    words.iter().any(|word| word.eq_ignore_ascii_case(text))
 }
 
 /// Exit codes can exceed a byte on Windows, and can be negative in Python.

@@ -54,6 +54,23 @@ const BAD_SIGNAL: &str =
 const BAD_SLUG: &str = "invalid slug; use up to 100 letters, digits, hyphens and underscores";
 const TOO_SLOW: &str = "request timed out; try again";
 const NO_SLUG: &str = "unknown heartbeat slug; add ?create=1 to create the heartbeat";
+const PREVIEW: &str = "link previews are not counted; use POST or another User-Agent";
+
+/// Parts of the `User-Agent` of the services that fetch a URL when someone pastes it. Their case matters,
+/// because a job may have a similar name.
+const PREVIEW_AGENTS: [&str; 11] = [
+    "Slackbot-LinkExpanding",
+    "Discordbot/",
+    "TelegramBot (",
+    "SkypeUriPreview",
+    "Mattermost-Bot/",
+    "facebookexternalhit/",
+    "WhatsApp/2",
+    "MicrosoftPreview/",
+    "LinkedInBot/",
+    "ZulipURLPreview",
+    "Synapse (bot;",
+];
 
 /// The handler for ping requests. Cheap to clone.
 #[derive(Clone)]
@@ -174,6 +191,10 @@ impl Pings {
     ) -> Result<AcceptedPing, PingError> {
         let call = call.ok_or(PingError::Unknown)?;
         let method = method(&head.method).ok_or(PingError::Method(METHODS))?;
+        if matches!(method, Method::Get | Method::Head) && is_link_preview(&head.headers) {
+            // A browser would show a prefetched `OK` for the real visit.
+            return Err(PingError::Rejected(StatusCode::FORBIDDEN, PREVIEW.into()));
+        }
         let query = head.uri.query().unwrap_or_default();
         let found = match &call.heartbeat {
             HeartbeatRef::Token(token) => self.find_token(token).ok_or(SlugRejection::UnknownKey),
@@ -325,11 +346,13 @@ impl Pings {
 }
 
 /// The path overrides the query, which overrides the body. Without a signal, the ping is a success,
-/// unless the query has an unrecognized result.
+/// unless it has an unrecognized result.
 fn merge_reports(path: Option<Signal>, query: &Report, body: Report) -> MergedReport {
     let signal = path.or(query.signal).or(body.signal);
     // An unrecognized status matters only if nothing else set the signal.
-    let unrecognized = query.unrecognized.as_deref().filter(|_| signal.is_none());
+    let unrecognized = query.unrecognized.as_deref();
+    let unrecognized = unrecognized.or(body.unrecognized.as_deref());
+    let unrecognized = unrecognized.filter(|_| signal.is_none());
     let matters = |unclear: &IgnoredInput| unclear.is_of_run() || signal.is_none();
     let default = unrecognized.map_or(Signal::Success, |_| Signal::Fail);
     let message = query.message.as_deref().or(body.message.as_deref());
@@ -381,6 +404,12 @@ fn sender(peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         )
     };
     forwarded().filter(|_| is_local()).unwrap_or(peer)
+}
+
+fn is_link_preview(headers: &HeaderMap) -> bool {
+    let text = |name| headers.get(name).and_then(|it| it.to_str().ok());
+    text("sec-purpose").is_some_and(|it| it.starts_with("prefetch"))
+        || text("user-agent").is_some_and(|it| PREVIEW_AGENTS.iter().any(|part| it.contains(part)))
 }
 
 fn method(of: &http::Method) -> Option<Method> {

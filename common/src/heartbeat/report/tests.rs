@@ -131,7 +131,7 @@ fn only_a_query_value_that_may_mean_a_failure_is_unrecognized() {
             "{query}"
         );
     }
-    let body = Report::of_body(FORM, b"status=cancelled");
+    let body = Report::of_body(FORM, b"status=purple&exit_code=killed");
     assert_eq!(body.unrecognized, None);
 }
 

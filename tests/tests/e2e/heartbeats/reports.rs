@@ -134,3 +134,53 @@ fn a_badly_joined_or_pasted_url_loses_no_ping() {
     }
     assert_eq!(fixture.show("job")["pings"], urls.len());
 }
+
+#[test]
+fn a_canceled_job_in_a_body_is_a_failure_unless_the_ping_has_a_result() {
+    let fixture = HeartbeatFixture::start();
+    let url = fixture.add("job", &["--every", "1h"]);
+    for (suffix, body, signal) in [
+        ("?state=tick", "", "success"),
+        ("", "status=cancelled", "fail"),
+        ("", r#"{"state": "ABORTED"}"#, "fail"),
+        ("?status=running", "status=exit-code", "fail"),
+        ("", r#"{"status": "killed", "success": true}"#, "success"),
+        ("", "status=timed_out&exit_code=0", "exit 0"),
+        ("/0", "status=canceled", "exit 0"),
+        ("", "exit_code=killed", "success"),
+    ] {
+        curl(&["-d", body, &format!("{url}{suffix}")]);
+        assert_eq!(signals(&fixture.show("job"))[0], signal, "{suffix} {body}");
+    }
+}
+
+#[test]
+fn a_link_preview_is_no_ping() {
+    let fixture = HeartbeatFixture::start();
+    let url = fixture.add("job", &["--every", "1h"]);
+    let key = fixture.cli.json(&["heartbeat", "key"])["key"].clone();
+    let create = format!("/ping/s/{}/new?create=1", key.as_str().unwrap());
+    let slack = "User-Agent: Slackbot-LinkExpanding 1.0 (+https://api.slack.com/robots)";
+    for header in [
+        slack,
+        "User-Agent: Mozilla/5.0 (compatible; Discordbot/2.0; +https://discordapp.com)",
+        "User-Agent: TelegramBot (like TwitterBot)",
+        "User-Agent: WhatsApp/2.23.20.0 A",
+        "User-Agent: Mozilla/5.0 (compatible; MicrosoftPreview/2.0)",
+        "Sec-Purpose: prefetch;prerender",
+    ] {
+        for target in [&url, &format!("{url}/fail"), &fixture.up.url(&create)] {
+            let response = curl(&["-H", header, "-w", " %{http_code}", target]);
+            let expected = "link previews are not counted; use POST or another User-Agent 403";
+            assert_eq!(response, expected, "{header}");
+        }
+    }
+    assert!(curl(&["-I", "-H", slack, &url]).contains(" 403 "));
+    assert_eq!(fixture.cli.rows(&["heartbeat", "list"]).len(), 1);
+    assert_eq!(pings(&fixture.show("job")).len(), 0);
+
+    assert_eq!(curl(&["-H", slack, "-d", "", &url]), "OK");
+    for agent in ["backup-bot/1", "discordbot/1", "TelegramBot/1"] {
+        assert_eq!(curl(&["-A", agent, &url]), "OK");
+    }
+}
