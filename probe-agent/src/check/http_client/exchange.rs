@@ -1,6 +1,6 @@
 //! Sends one HTTP request on a connection and reads the response.
 //!
-//! Headers are limited to 64 KiB and 500 lines, and bodies to 1 MiB after decoding, which bounds
+//! Headers are limited to 64 KiB and 500 lines, and bodies to a few MiB after decoding, which bounds
 //! memory use. HTTP/1 responses are parsed as leniently as in curl ([`super::http1`]). The check
 //! polls the connection itself, so the connection ends with the check.
 
@@ -31,6 +31,8 @@ use crate::check::trace::{Phase, Trace};
 
 /// How much of a body is read, in bytes after decoding.
 pub(crate) const BODY_MAX: usize = 1024 * 1024;
+/// The limit if text is forbidden, because fatal errors usually end a page.
+pub(crate) const LONG_BODY_MAX: usize = 4 * BODY_MAX;
 /// What HTTP/2 adds to the size of each header (RFC 9113, section 6.5.2).
 const HTTP2_OVERHEAD: usize = 32;
 
@@ -121,6 +123,8 @@ pub(crate) struct ReadOptions<'a> {
     pub(crate) has_keywords: &'a (dyn Fn(&HeaderMap, &[u8]) -> bool + Sync),
     /// Whether the request accepts this content encoding.
     pub(crate) accepts: &'a (dyn Fn(&str) -> bool + Sync),
+    /// The size limit of [`BodyMode::Whole`].
+    pub(crate) whole_max: usize,
     pub(crate) deadline: Instant,
     /// The time limit for reading a body that no assertion needs.
     pub(crate) drain_timeout: Duration,
@@ -359,7 +363,8 @@ impl ReadOptions<'_> {
         let headers = &head.headers;
         let max = match body_mode {
             BodyMode::Nothing | BodyMode::Excerpt | BodyMode::Integrity => DRAIN_MAX,
-            BodyMode::End | BodyMode::Keywords | BodyMode::Whole => BODY_MAX,
+            BodyMode::End | BodyMode::Keywords => BODY_MAX,
+            BodyMode::Whole => self.whole_max,
         };
         let mut readable = true;
         let mut body = match Body::new(headers, max) {
@@ -375,10 +380,7 @@ impl ReadOptions<'_> {
             }
         };
         let is_complete = match body_mode {
-            BodyMode::Whole => {
-                fill(&mut body, incoming).await?;
-                true
-            }
+            BodyMode::Whole => self.read_whole(&mut body, incoming).await?,
             BodyMode::End => self.skim(&mut body, incoming, head).await?,
             BodyMode::Keywords => self.search(&mut body, incoming, headers).await?,
             BodyMode::Nothing | BodyMode::Excerpt | BodyMode::Integrity => {
@@ -393,6 +395,21 @@ impl ReadOptions<'_> {
         let truncated = body.is_truncated() || !is_complete;
         let body = body.into_bytes();
         Ok((if readable { body } else { Bytes::new() }, truncated))
+    }
+
+    /// Returns `false` if the part after [`BODY_MAX`] is slow or broken, as in an endless stream.
+    async fn read_whole(
+        &self,
+        body: &mut Body,
+        incoming: &mut Incoming<'_, impl Stream>,
+    ) -> Result<bool, BodyError> {
+        while body.bytes().len() <= BODY_MAX {
+            if !next(body, incoming).await? {
+                return Ok(true);
+            }
+        }
+        let rest = timeout_at(self.deadline_within(Duration::MAX), fill(body, incoming)).await;
+        Ok(matches!(rest, Ok(Ok(()))))
     }
 
     /// Reads a body that no assertion evaluates. Returns `false` after a tolerated decoding error.
@@ -474,11 +491,15 @@ impl ReadOptions<'_> {
         let _ = timeout_at(self.drain_deadline(), rest).await;
     }
 
-    /// The deadline for reading an unneeded body, early enough that the check does not time out.
+    /// The deadline for reading an unneeded body.
     fn drain_deadline(&self) -> Instant {
+        self.deadline_within(self.drain_timeout)
+    }
+
+    /// A deadline that is early enough that the check does not time out.
+    fn deadline_within(&self, limit: Duration) -> Instant {
         let now = clock::tokio_now();
-        let left = self.deadline.saturating_duration_since(now);
-        now + self.drain_timeout.min(left / 2)
+        now + limit.min(self.deadline.saturating_duration_since(now) / 2)
     }
 }
 

@@ -366,6 +366,11 @@ async fn send_hop(
             spec.contains.iter().all(|keyword| text.contains(keyword))
         },
         accepts: &|encoding| request::accepts(spec, encoding),
+        // On a shared agent, a compressed response of 1 kB can already cost 16 MB.
+        whole_max: match spec.forbids_text() && !checker.addresses.is_public_only() {
+            true => exchange::LONG_BODY_MAX,
+            false => exchange::BODY_MAX,
+        },
         deadline,
         drain_timeout: checker.limits.drain_timeout,
     };

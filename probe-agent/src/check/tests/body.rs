@@ -196,6 +196,32 @@ async fn bodies_are_read_only_up_to_the_limit() {
 }
 
 #[tokio::test]
+async fn a_slow_or_broken_body_after_the_first_mebibyte_is_still_evaluated() {
+    for (end, is_slow, code) in [
+        ("", false, None),
+        ("", true, None),
+        ("Fatal", false, Some(ReasonCode::HttpBody)),
+    ] {
+        let address = serve(move |mut stream| {
+            read_request(&mut stream);
+            let start = "a".repeat(BODY_MAX + 1000);
+            let head = "HTTP/1.1 200 OK\r\ncontent-length: 9000000\r\n\r\n";
+            let _ = write!(stream, "{head}{start}{end}");
+            if is_slow {
+                let _ = std::io::Read::read(&mut stream, &mut [0]);
+            }
+        });
+        let http = HttpDraft {
+            not_contains: list(&["Fatal"]),
+            ..HttpDraft::default()
+        };
+        let spec = spec(&format!("http://{address}/"), http);
+        let checked = checker().check_once(&spec, TEST_TIMEOUT / 4).await;
+        assert_eq!(checked.outcome.reason().map(|it| it.code), code);
+    }
+}
+
+#[tokio::test]
 async fn chunked_and_close_delimited_bodies_are_read_completely() {
     for raw in [
         "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n3\r\nall\r\n5\r\n fine\r\n0\r\n\r\n",

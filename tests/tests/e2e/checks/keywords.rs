@@ -8,8 +8,10 @@ use serde_json::{Value, json};
 use vigilmon_tests::application::{Application, Databases};
 use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::services::Mock;
-use vigilmon_tests::up::REGIONS;
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, REGIONS, Up};
 
+use super::{Case, assert_cases};
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 const SPACED: &str = r#""status": "ok""#;
@@ -189,4 +191,29 @@ fn the_documented_provider_monitor_follows_only_its_component() {
     }
     let opened = fixture.wait_for("incident.opened", "failing");
     assert_eq!(opened.body["data"]["reason"]["code"], "http_json");
+}
+
+#[test]
+fn forbidden_text_is_found_in_the_first_four_mebibytes() {
+    let up = Up::start(&Options::new());
+    let [late, too_late] = [1_500_000, 4_200_000].map(|length| {
+        let site = Target::start();
+        site.behave(Behaviour::body(&("x".repeat(length) + "Fatal error")));
+        site
+    });
+    let file = up.directory().join("steps.yaml");
+    std::fs::write(&file, "[{url: /, not_contains: Fatal error}]").unwrap();
+    let steps = &format!("--steps=@{}", file.display());
+    let (url, forbidden) = (late.url(), "--not-contains=Fatal error");
+    assert_cases(
+        &up.cli(),
+        &[
+            Case::down(&["--http", &url, forbidden], "http_body"),
+            Case::down(&["--http", &url, "--not-matches=Fatal e.ror"], "http_body"),
+            Case::down(&["--multistep", &url, steps], "http_body"),
+            Case::up(&["--http", &url, "--not-contains=Warning"]),
+            Case::up(&["--http", &too_late.url(), forbidden]),
+            Case::down(&["--http", &url, "--contains=Fatal"], "http_body_truncated"),
+        ],
+    );
 }

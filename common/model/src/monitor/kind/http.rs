@@ -172,6 +172,12 @@ impl HttpSpec {
         let texts = self.contains.len() + self.not_contains.len();
         texts + self.matches.len() + self.extras().not_matches.len() + self.json.len() > 0
     }
+
+    /// Whether an assertion requires that the body lacks some text.
+    #[must_use]
+    pub fn forbids_text(&self) -> bool {
+        !self.not_contains.is_empty() || !self.extras().not_matches.is_empty()
+    }
 }
 
 impl Check for HttpSpec {
