@@ -28,16 +28,11 @@ pub const MASK: &str = "…";
 /// The spelling of [`MASK`] in configuration files.
 pub const KEEP: &str = "keep";
 
-/// Whether the value of a request header refers to the stored one.
+/// Whether a request body or the value of a request header refers to the stored one. A file or a block of
+/// YAML adds a newline.
 #[must_use]
-pub fn is_header_placeholder(value: &str) -> bool {
-    matches!(value.trim(), MASK | KEEP)
-}
-
-/// Whether a request body refers to the stored one. A file or a block of YAML adds a newline.
-#[must_use]
-pub fn is_body_placeholder(body: &str) -> bool {
-    body.trim() == MASK
+pub fn is_request_placeholder(text: &str) -> bool {
+    matches!(text.trim(), MASK | KEEP)
 }
 
 /// Converts the check `oneof` that several messages share: `http`, or `check` for all other types.

@@ -20,6 +20,7 @@ mod oauth;
 mod options;
 pub(crate) mod ping;
 mod renewals;
+mod request_bodies;
 mod resolution;
 mod script;
 mod script_recipes;

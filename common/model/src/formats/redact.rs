@@ -17,7 +17,6 @@ mod unescape;
 pub use body::is_masked_body;
 pub(crate) use body::json_members;
 pub use echo::SentSecrets;
-pub(crate) use echo::is_credential;
 pub use tokens::{contains_token, mask_tokens, reject_token};
 
 /// A string that is never printed, such as a password, token or credential header.
@@ -58,6 +57,39 @@ impl From<&str> for Secret {
     fn from(text: &str) -> Self {
         Self(text.to_owned())
     }
+}
+
+/// Words that suggest a credential wherever they occur in a name.
+const CREDENTIAL_WORDS: [&str; 5] = ["passw", "secret", "token", "apikey", "api_key"];
+/// Words that suggest a credential only as a whole part of a name.
+const CREDENTIAL_PARTS: &str = "auth authorization code cookie credential credentials jwt key pass pin \
+                                pw pwd session sig signature";
+
+/// Whether the name of a parameter or field suggests a credential, as `api_key`, `apiKey` and `PINCode` do.
+pub(crate) fn is_credential(name: &str) -> bool {
+    is_credential_without(name, None)
+}
+
+/// Like [`is_credential`], but ignores one of the [`CREDENTIAL_PARTS`].
+fn is_credential_without(name: &str, ignored: Option<&str>) -> bool {
+    let is_lower = |at: usize| name.as_bytes().get(at).is_some_and(u8::is_ascii_lowercase);
+    let mut parts = String::new();
+    for (at, character) in name.char_indices() {
+        if character.is_ascii_uppercase() && at > 0 && (is_lower(at - 1) || is_lower(at + 1)) {
+            parts.push('_');
+        }
+        parts.push(character.to_ascii_lowercase());
+    }
+    let mut parts = parts.split(|character: char| !character.is_ascii_alphabetic());
+    parts.any(|part| Some(part) != ignored && CREDENTIAL_PARTS.split(' ').any(|word| word == part))
+        || credential_words(name).next().is_some()
+}
+
+/// The [`CREDENTIAL_WORDS`] in a text, in any case, and with `-` read as `_`.
+fn credential_words(text: &str) -> impl Iterator<Item = &'static str> + use<> {
+    let text = text.to_ascii_lowercase().replace('-', "_");
+    let all = CREDENTIAL_WORDS.into_iter();
+    all.filter(move |word| text.contains(word))
 }
 
 /// Words in a header's name that make its value a secret.

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use vigilmon_common::redact::{is_credential_header, is_secret_header};
-use vigilmon_proto::convert::spec::{MASK, is_body_placeholder, is_header_placeholder};
+use vigilmon_proto::convert::spec::{MASK, is_request_placeholder};
 use vigilmon_proto::keys::{HEARTBEAT, Key, MONITOR, Syntax, Table, ValueType};
 use vigilmon_proto::v1;
 use vigilmon_yaml::values::{self, KEEP};
@@ -301,7 +301,7 @@ fn secrets<'a, M>(key: &Key<M>, node: &'a Node, header_filter: fn(&str) -> bool)
     let named = |is_secret: fn(&str) -> bool| -> Vec<&'a str> {
         let entries = entries(node).unwrap_or_default().into_iter();
         let pairs = entries.filter_map(|(name, node)| Some((name, node.text()?)));
-        let secret = pairs.filter(|(name, value)| is_secret(name) || is_header_placeholder(value));
+        let secret = pairs.filter(|(name, value)| is_secret(name) || is_request_placeholder(value));
         secret.map(|(_, value)| value).collect()
     };
     match &key.value {
@@ -309,7 +309,7 @@ fn secrets<'a, M>(key: &Key<M>, node: &'a Node, header_filter: fn(&str) -> bool)
         ValueType::Basic(_) => vec![text.split_once(':').map_or(text, |(_, it)| it)],
         ValueType::Secrets(_) => named(|_| true),
         ValueType::RequestHeaders(_) => named(header_filter),
-        ValueType::Body(_) if key.syntax == Syntax::RequestBody && is_body_placeholder(text) => {
+        ValueType::Body(_) if key.syntax == Syntax::RequestBody && is_request_placeholder(text) => {
             vec![text]
         }
         ValueType::Body(_) => Vec::new(),

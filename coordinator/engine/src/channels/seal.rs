@@ -14,7 +14,7 @@ use vigilmon_common::phrase::{NEEDS_CHANNEL_TYPE, NO_STORED_VALUE};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::is_masked_header;
 use vigilmon_proto::convert::channel::service_from_wire;
-use vigilmon_proto::convert::spec::{MASK, is_header_placeholder};
+use vigilmon_proto::convert::spec::{MASK, is_request_placeholder};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel::Kind;
 use vigilmon_runtime::random;
@@ -341,7 +341,7 @@ impl Checker {
         };
         let header = |(name, value): (&str, &str)| {
             let kept = kept_headers.get(name);
-            let value = if is_header_placeholder(value) {
+            let value = if is_request_placeholder(value) {
                 let is_secret = kept.is_some_and(|it| it.is_masked_header(name));
                 ok_or_record(
                     reuse_stored("webhook.header", kept, has_moved && is_secret),

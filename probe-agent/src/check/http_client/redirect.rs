@@ -3,16 +3,18 @@
 //! As in browsers, a 303, or a 301 or 302 after POST, becomes a GET without a body, while 307 and
 //! 308 repeat the request. Credentials (user, token, cookies and headers that look secret) are sent
 //! only to the monitor's origin (its scheme, host and port), and after an upgrade to HTTPS on the
-//! same host. [`super::cookies`] handles cookies set by responses.
+//! same host. A redirect from HTTPS to HTTP also gets no other masked header, and no masked body.
+//! [`super::cookies`] handles cookies set by responses.
 
 use std::fmt::Write;
 
 use http::header::{HeaderMap, HeaderValue, LOCATION};
 use url::Url;
 use vigilmon_model::monitor::HttpSpec;
+use vigilmon_model::monitor::http::Header;
 use vigilmon_model::outcome::{Outcome, REASON_TEXT_MAX, ReasonCode};
 use vigilmon_model::plural::pluralize;
-use vigilmon_model::redact::SentSecrets;
+use vigilmon_model::redact::{SentSecrets, is_masked_body, is_masked_header};
 use vigilmon_model::text::truncate;
 
 use crate::check::failure::Failure;
@@ -150,7 +152,7 @@ impl Hop {
         let url = self.target(&as_ascii(location), secrets)?;
         let with_credentials = self.with_credentials
             && (url.origin() == self.url.origin() || is_upgrade(&spec.url, &url));
-        Ok(Some(Self {
+        let next = Self {
             url,
             method: if keeps_method {
                 self.method.clone()
@@ -159,7 +161,25 @@ impl Hop {
             },
             with_body: self.with_body && keeps_method,
             with_credentials,
-        }))
+        };
+        let body = spec.body.as_deref().filter(|_| next.with_body);
+        if next.is_downgrade(spec) && body.is_some_and(is_masked_body) {
+            let text =
+                "redirect from HTTPS to HTTP would expose the body; monitor the final HTTPS URL";
+            return Err(Failure::down(ReasonCode::HttpRedirects, text));
+        }
+        Ok(Some(next))
+    }
+
+    /// Whether this hop is sent in plain text, although the monitor's URL is HTTPS.
+    fn is_downgrade(&self, spec: &HttpSpec) -> bool {
+        spec.url.scheme() == "https" && self.url.scheme() == "http"
+    }
+
+    /// Whether this hop omits the header to keep it secret. A later HTTPS hop sends it again, because such
+    /// a chain usually returns to a firewall that needs it.
+    pub(crate) fn withholds(&self, spec: &HttpSpec, header: &Header) -> bool {
+        self.is_downgrade(spec) && is_masked_header(&header.name, &header.value)
     }
 
     /// The URL of this hop, as reported. `location` is the header that led to it.

@@ -118,7 +118,7 @@ fn add_custom_headers(spec: &HttpSpec, hop: &Hop, headers: &mut HeaderMap) -> Re
         let about_body = custom.name.starts_with("content-");
         let is_omitted =
             (bound_to_origin && !hop.with_credentials) || (about_body && is_body_dropped);
-        if is_omitted {
+        if is_omitted || hop.withholds(spec, custom) {
             continue;
         }
         let name =

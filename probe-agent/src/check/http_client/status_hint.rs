@@ -116,7 +116,9 @@ fn unauthorized(spec: &HttpSpec, hop: &Hop, headers: &HeaderMap, secrets: &SentS
 
 fn dropped_credentials(spec: &HttpSpec, hop: &Hop) -> Option<String> {
     let hint = "credentials are not sent after a redirect to another host or port, or from HTTPS to HTTP; monitor the final URL instead";
-    (has_credentials(spec) && !hop.with_credentials).then(|| hint.to_owned())
+    let is_dropped = (has_credentials(spec) && !hop.with_credentials)
+        || spec.headers.iter().any(|it| hop.withholds(spec, it));
+    is_dropped.then(|| hint.to_owned())
 }
 
 fn has_credentials(spec: &HttpSpec) -> bool {

@@ -545,12 +545,9 @@ fn a_body_with_a_credential_is_masked_in_responses_and_in_changes() {
         (r#"[{"apiKeys": ["hunter2"]}]"#, true),
         ("a=1&client_secret=hunter2\n", true),
         ("ctl00%24passwd=hunter2", true),
-        (
-            r#"{"max_tokens": 5, "token": "", "text": "a&secret=b"}"#,
-            false,
-        ),
-        ("q=password", false),
-        ("the token is a=b", false),
+        (r#"{"max_tokens": 5, "token": "", "text": "a&pw=b"}"#, false),
+        ("q=password", true),
+        ("the key is a=b", false),
     ] {
         let requested = request(&[], body);
         let shown = displayed(&requested).body;

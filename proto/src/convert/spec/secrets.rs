@@ -6,7 +6,7 @@ use vigilmon_common::phrase::NO_STORED_VALUE;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact;
 
-use super::{MASK, is_body_placeholder, is_header_placeholder, kind_to_wire, newer};
+use super::{MASK, is_request_placeholder, kind_to_wire, newer};
 use crate::convert::mask::merge;
 use crate::keys::check::{CheckType, SpecKey};
 use crate::keys::{Syntax, ValueType};
@@ -49,7 +49,7 @@ pub(in crate::convert) fn restore(
         match restore_key(key, spec, stored_key.map(|key| &key.value), &stored) {
             Restored::Nothing => {}
             Restored::Secret => reused.push(key.name),
-            Restored::Missing if key.syntax == Syntax::WebUrl => {
+            Restored::Missing(_) if key.syntax == Syntax::WebUrl => {
                 let message = format!("`…` is a placeholder, but {NO_STORED_VALUE} for this URL");
                 problems.add(key.name, message, "enter the value again");
             }
@@ -57,8 +57,8 @@ pub(in crate::convert) fn restore(
                 let message = "the stored password cannot be reused when the username changes";
                 problems.add(key.name, message, "enter the password too");
             }
-            Restored::Missing => {
-                let message = format!("`keep` or `…` is a placeholder, but {NO_STORED_VALUE}");
+            Restored::Missing(placeholder) => {
+                let message = format!("`{placeholder}` is a placeholder, but {NO_STORED_VALUE}");
                 problems.add(key.name, message, "enter the actual value");
             }
         }
@@ -80,8 +80,8 @@ enum Restored {
     /// The value has no placeholder, or refers only to stored values that are not secret.
     Nothing,
     Secret,
-    /// No stored secret matches the placeholder.
-    Missing,
+    /// No stored secret matches this placeholder.
+    Missing(String),
     /// The stored password belongs to a different username.
     OtherUser,
 }
@@ -181,10 +181,10 @@ fn restore_key(
         }
         ValueType::Body(field)
             if key.syntax == Syntax::RequestBody
-                && (field.get)(spec).is_some_and(|body| is_body_placeholder(body)) =>
+                && (field.get)(spec).is_some_and(|body| is_request_placeholder(body)) =>
         {
             let Some(kept) = stored_text else {
-                return Restored::Missing;
+                return Restored::Missing((field.get)(spec).map_or(MASK, |it| it.trim()).into());
             };
             (field.set)(spec, kept.clone());
             return Restored::secret_if(redact::is_masked_body(kept));
@@ -216,7 +216,8 @@ fn restore_key(
             let mut placeholders = headers.iter().filter(|it| is_placeholder(it));
             let is_secret = placeholders.any(|it| masked.contains(&it.name.to_ascii_lowercase()));
             let Some(headers) = restore_headers(headers, kept) else {
-                return Restored::Missing;
+                let first = headers.iter().find(|it| is_placeholder(it));
+                return Restored::Missing(first.map_or(MASK, |it| it.value.trim()).into());
             };
             (field.set)(spec, headers);
             return Restored::secret_if(is_secret);
@@ -236,7 +237,7 @@ fn restore_key(
         }
         _ => return Restored::Nothing,
     };
-    restored.map_or(Restored::Missing, |()| Restored::Secret)
+    restored.map_or_else(|| Restored::Missing(MASK.into()), |()| Restored::Secret)
 }
 
 /// Stored headers with the same name are masked together. Otherwise, removing a visible one would change
@@ -248,7 +249,7 @@ fn masked_names(stored: &[v1::Header]) -> Vec<String> {
 }
 
 fn is_placeholder(header: &v1::Header) -> bool {
-    is_header_placeholder(&header.value)
+    is_request_placeholder(&header.value)
 }
 
 /// Among headers with the same name, the n-th placeholder stands for the n-th stored header.

@@ -1,35 +1,66 @@
-//! Finds the credentials in a JSON or URL-encoded request body. Other formats are not searched.
+//! Finds the credentials in a request body.
 
 use serde_json::Value;
 use url::form_urlencoded;
 
-/// Words in a field's name that make its value a credential.
-const CREDENTIAL_WORDS: [&str; 5] = ["passw", "secret", "token", "apikey", "api_key"];
+use super::{credential_words, is_credential_without};
+use crate::form_data;
 
-/// Whether a request body contains a credential, and is therefore hidden wherever it is shown.
+/// Whether a request body may contain a credential, and is therefore hidden wherever it is shown. Its text
+/// is searched too, for XML, GraphQL and malformed JSON.
 #[must_use]
 pub fn is_masked_body(body: &str) -> bool {
-    !credentials(body).is_empty()
+    // Valid JSON often has options such as `max_tokens`.
+    let is_json = parse_json(body).is_some();
+    credential_words(body).any(|word| word != "token" || !is_json)
+        || !credentials(body).is_empty()
+        || (!is_json && names(body).any(is_credential_field))
 }
 
-/// The names and values of the credentials. A number is an option, such as `max_tokens`.
+/// The words that precede `>`, `:` or `="`, as the names in XML, YAML and malformed JSON do.
+fn names(text: &str) -> impl Iterator<Item = &str> {
+    let signs = text.match_indices(['>', ':', '=']);
+    signs
+        .filter(|(at, sign)| *sign != "=" || text[at + 1..].starts_with(['"', '\'']))
+        .filter_map(|(at, _)| {
+            let before = text[..at].trim_end_matches([' ', '"', '\'']);
+            before
+                .rsplit(|it: char| !it.is_ascii_alphanumeric() && !"_-".contains(it))
+                .next()
+        })
+}
+
+/// Fields such as `country_code` are common.
+fn is_credential_field(name: &str) -> bool {
+    is_credential_without(name, Some("code"))
+}
+
+/// The names and values of the JSON strings and form fields that are credentials.
 pub(super) fn credentials(body: &str) -> Vec<(String, String)> {
-    let body = body.trim_start_matches('\u{feff}').trim();
-    let mut fields: Vec<(String, String)> = match serde_json::from_str::<Value>(body) {
-        Ok(document) => json_members(&document)
+    let mut fields: Vec<(String, String)> = match parse_json(body) {
+        Some(document) => json_members(&document)
             .into_iter()
             .filter_map(|(key, value)| Some((key.to_owned(), value.as_str()?.to_owned())))
             .collect(),
-        Err(_) => form_urlencoded::parse(body.as_bytes())
-            .into_owned()
-            .filter(|(name, _)| !name.contains(char::is_whitespace))
-            .collect(),
+        None => {
+            let body = trimmed(body);
+            let parts = form_data::parts(body).map(|(name, it)| (name.into(), it.trim().into()));
+            let pairs = form_urlencoded::parse(body.as_bytes()).into_owned();
+            let pairs = pairs.filter(|(name, _)| !name.contains(char::is_whitespace));
+            pairs.chain(parts).collect()
+        }
     };
-    fields.retain(|(name, value)| {
-        let name = name.to_ascii_lowercase().replace('-', "_");
-        !value.is_empty() && CREDENTIAL_WORDS.iter().any(|word| name.contains(word))
-    });
+    // The padding of base64 data is no value.
+    fields.retain(|(name, value)| !matches!(value.as_str(), "" | "=") && is_credential_field(name));
     fields
+}
+
+fn parse_json(body: &str) -> Option<Value> {
+    serde_json::from_str(trimmed(body)).ok()
+}
+
+fn trimmed(body: &str) -> &str {
+    body.trim_start_matches('\u{feff}').trim()
 }
 
 /// Each string and number in a document, with its nearest key.

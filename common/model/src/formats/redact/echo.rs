@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use url::{Position, Url};
 
-use super::{body, is_masked_header, passwords, push_query, unescape};
+use super::{body, is_credential, is_masked_header, passwords, push_query, unescape};
 use crate::monitor::HttpSpec;
 use crate::monitor::http::Header;
 use crate::result::EXCERPT_MAX;
@@ -21,9 +21,6 @@ const DISTINCTIVE_MIN: usize = 4;
 /// Shorter parameter values are usually options, such as `format=json`. They are masked only after
 /// their name, unless that name suggests a credential.
 const PARAMETER_MIN: usize = 6;
-/// The parts of a parameter name that suggest a credential.
-const CREDENTIAL_WORDS: &str = "apikey auth authorization code cookie key pass passwd password pin \
-                                pw pwd secret session sig signature token";
 /// Limits the work that a target can cause with one redirect. A signed URL has up to three.
 const REDIRECT_SECRETS_MAX: usize = 16;
 /// The limits on the number and the total bytes of the secrets that a target adds to one check. Each is
@@ -346,20 +343,6 @@ impl Needle {
             }
         }
     }
-}
-
-/// Whether a whole part of the name suggests a credential, as in `api_key`, `apiKey` or `PINCode`.
-pub(crate) fn is_credential(name: &str) -> bool {
-    let is_lower = |at: usize| name.as_bytes().get(at).is_some_and(u8::is_ascii_lowercase);
-    let mut parts = String::new();
-    for (at, character) in name.char_indices() {
-        if character.is_ascii_uppercase() && at > 0 && (is_lower(at - 1) || is_lower(at + 1)) {
-            parts.push('_');
-        }
-        parts.push(character.to_ascii_lowercase());
-    }
-    let mut parts = parts.split(|character: char| !character.is_ascii_alphabetic());
-    parts.any(|part| CREDENTIAL_WORDS.split(' ').any(|word| word == part))
 }
 
 #[cfg(test)]

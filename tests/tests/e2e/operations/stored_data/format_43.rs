@@ -27,13 +27,21 @@ fn options(smtp: &MailServer) -> Options {
     starting_at(STOPPED).smtp(smtp)
 }
 
+/// Version 0.10.0 showed this body in a plain export.
+fn with_masked_login(recorded: &Value) -> Value {
+    let mut masked = recorded.clone();
+    let export = recorded["export"].as_str().unwrap();
+    masked["export"] = export.replace("body: pwd=Secret", "body: …").into();
+    masked
+}
+
 #[test]
 fn the_settings_projects_and_incidents_are_complete() {
     let (recorded, smtp) = (recorded_output(43), MailServer::start());
     for directory in directory_and_backup() {
         let up = Up::start_in(directory, &options(&smtp));
         let cli = up.cli();
-        assert_same_settings(&recorded, &cli);
+        assert_same_settings(&with_masked_login(&recorded), &cli);
         assert_eq!(
             ok(&cli, "export --show-secrets"),
             recorded["export_with_secrets"]
@@ -99,6 +107,8 @@ fn the_original_file_and_the_exports_apply_without_changes() {
         ] {
             assert_eq!(applied(&cli, &text, "").out, "no changes\n", "{text}");
         }
-        assert_same_settings(&recorded, &cli);
+        assert_same_settings(&with_masked_login(&recorded), &cli);
+        let incidents = json(&cli, "incident list").to_string();
+        assert!(!incidents.contains("configuration_rejected"), "{incidents}");
     }
 }

@@ -40,10 +40,11 @@ impl StepDraft {
             // In a body of another format, the text before `=` could contain the credential.
             Err(_) => pairs.extend(decoded(&body).into_iter().filter(|it| is_field(&it.0))),
         }
-        pairs.retain(|(name, _)| {
-            let is_password = name.to_ascii_lowercase().contains("password");
-            is_password || is_credential(name)
-        });
+        // A number of tokens is an option, such as `max_tokens`.
+        let is_count = |name: &str, value: &str| {
+            name.to_ascii_lowercase().contains("tokens") && value.parse::<f64>().is_ok()
+        };
+        pairs.retain(|(name, value)| is_credential(name) && !is_count(name, value));
         for line in self.request.header.iter().flatten() {
             let header = line.split_once(':').filter(|it| is_credential_header(it.0));
             pairs.extend(header.map(|(name, value)| (name.to_owned(), marked(value.trim()))));
@@ -67,5 +68,13 @@ mod tests {
         let headers = ["api_key: abc", "x-jwt: {{jwt}}", "accept: text/plain"];
         step.request.header = Some(headers.map(str::to_owned).into());
         assert_eq!(Vec::from_iter(step.literal_credentials()), ["api_key"]);
+    }
+
+    #[test]
+    fn a_number_of_tokens_is_no_credential() {
+        let mut step = StepDraft::default();
+        step.request.body = Some(r#"{"max_tokens": 5, "pin": 1234, "clientsecret": "a"}"#.into());
+        let found = Vec::from_iter(step.literal_credentials());
+        assert_eq!(found, ["clientsecret", "pin"]);
     }
 }
