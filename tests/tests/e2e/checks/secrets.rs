@@ -291,6 +291,28 @@ fn a_password_that_is_not_utf8_is_rejected_unless_it_is_stored() {
 }
 
 #[test]
+fn a_password_that_starts_with_a_slash_is_rejected() {
+    let up = Up::start(&Options::coordinator());
+    let cli = up.cli();
+    cli.ok(&["region", "add", "eu"]);
+    for (name, url) in [
+        ("stored", "http://api.test:8080/users/ops@example.com"),
+        ("package", "http://packages.test:4873/react@18.2.0"),
+    ] {
+        cli.ok(&["monitor", "add", name, "--http", url]);
+    }
+    for (check_type, scheme) in [("http", "https"), ("ws", "wss"), ("multistep", "https")] {
+        let url = format!("{scheme}://svc:/hunter2@shop.test/");
+        assert_rejected(&up, check_type, &url, "%2F for /");
+    }
+    let list = up.directory().join("list.txt");
+    fs::write(&list, "https://svc:/hunter2@shop.test/\nhttps://a.test/\n").unwrap();
+    let done = cli.run(&["import", "list", list.to_str().unwrap()]);
+    assert!(done.err.contains("%2F for /"), "{done:#?}");
+    assert!(!(done.out + &done.err).contains("hunter2"));
+}
+
+#[test]
 fn a_redis_username_without_a_password_is_rejected_unless_it_is_stored() {
     let up = Up::start(&Options::new());
     let server = TcpListener::bind("127.0.0.1:0").unwrap();
