@@ -37,7 +37,7 @@ pub(super) struct CreatedAccess {
     /// The IDs of the `tokens` that end with the user's role.
     revocable: Vec<TokenId>,
     /// Each with the name of its project.
-    invitations: Vec<(String, Member, Origin)>,
+    invitations: Vec<(String, Invitation)>,
     /// About agent tokens and failed searches.
     other_warnings: Vec<String>,
 }
@@ -52,22 +52,18 @@ impl CreatedAccess {
             let project = ctx.project();
             // An unreadable audit log must not prevent a removal.
             match agent_tokens(ctx, &creator).await {
-                Ok(tokens) => {
-                    other_warnings.extend(tokens.iter().map(|(it, origin)| {
-                        agent_token_warning(it, &origin.subject(email), project)
-                    }))
-                }
+                Ok(tokens) => other_warnings.extend(
+                    tokens
+                        .iter()
+                        .map(|(it, creator)| agent_token_warning(it, creator, project)),
+                ),
                 Err(error) => other_warnings.push(format!(
                     "cannot list the agent tokens of {email}: {error}; review `vigilmon --project \
                      {project} agent token list`"
                 )),
             }
             match invitations(ctx, &creator).await {
-                Ok(invited) => sent.extend(
-                    invited
-                        .into_iter()
-                        .map(|(it, origin)| (project.to_owned(), it, origin)),
-                ),
+                Ok(invited) => sent.extend(invited.into_iter().map(|it| (project.to_owned(), it))),
                 Err(error) => other_warnings.push(format!(
                     "cannot list the invitations of {email}: {error}; review `vigilmon --project \
                      {project} member list`"
@@ -104,10 +100,11 @@ impl CreatedAccess {
 
     /// What the engine revokes in the projects where the user loses the role for it.
     pub(super) fn revocable(&self) -> UserAccess {
-        let sent = self.invitations.iter().filter(|it| it.2 == Origin::User);
+        let sent = self.invitations.iter().map(|(_, it)| it);
+        let sent = sent.filter(|it| it.origin == Origin::User);
         UserAccess {
             tokens: self.revocable.clone(),
-            invitations: sent.map(|it| it.1.clone()).collect(),
+            invitations: sent.map(|it| it.member.clone()).collect(),
         }
     }
 
@@ -116,15 +113,14 @@ impl CreatedAccess {
         let mut warnings = Vec::from_iter(self.tokens.iter().map(|(it, origin)| {
             token_warning(it, email, *origin, revoked.tokens.contains(&it.id))
         }));
-        for (project, member, origin) in &self.invitations {
+        for (project, Invitation { member, sender, .. }) in &self.invitations {
             let (invited, role) = (&member.email, member.role);
             if revoked.invitations.contains(member) {
                 warnings.push(format!(
-                    "canceled the invitation of {invited} to `{project}` as {role}, which {email} \
+                    "canceled the invitation of {invited} to `{project}` as {role}, which {sender} \
                      sent; invite the address again if necessary"
                 ));
             } else if invited != email {
-                let sender = origin.subject(email);
                 warnings.push(format!(
                     "{sender} invited {invited} to `{project}` as {role}, and the link is still \
                      valid; cancel it with `vigilmon --project {project} member remove {invited}`"
@@ -183,8 +179,15 @@ fn affected_projects(ctx: &Admin, email: &Email, loss: Loss) -> Vec<Admin> {
     projects.filter(is_affected).collect()
 }
 
+struct Invitation {
+    member: Member,
+    origin: Origin,
+    /// See [`Origin::subject`].
+    sender: String,
+}
+
 /// Only the audit log records who sent an invitation.
-async fn invitations(ctx: &Admin, creator: &Creator<'_>) -> Result<Vec<(Member, Origin)>> {
+async fn invitations(ctx: &Admin, creator: &Creator<'_>) -> Result<Vec<Invitation>> {
     let mut found = Vec::new();
     for member in ctx.members_after("", usize::MAX) {
         if member.is_active() {
@@ -195,9 +198,12 @@ async fn invitations(ctx: &Admin, creator: &Creator<'_>) -> Result<Vec<(Member, 
         let entry = entries
             .iter()
             .find(|it| it.action == "member.invite" && it.name == member.email.as_str());
-        let origin = entry.map(|it| creator.origin(&it.actor, ctx.project(), it.at));
-        if let Some(origin @ (Origin::User | Origin::Ambiguous)) = origin {
-            found.push((member, origin));
+        if let Some((origin, sender)) = entry.and_then(|it| creator.author(it, ctx.project())) {
+            found.push(Invitation {
+                member,
+                origin,
+                sender,
+            });
         }
     }
     Ok(found)
@@ -207,15 +213,14 @@ async fn invitations(ctx: &Admin, creator: &Creator<'_>) -> Result<Vec<(Member, 
 async fn agent_tokens(
     ctx: &Admin,
     creator: &Creator<'_>,
-) -> Result<Vec<(AgentTokenRecord, Origin)>> {
+) -> Result<Vec<(AgentTokenRecord, String)>> {
     let mut valid = ctx.directory().agent_tokens();
     valid.retain(|it| it.is_valid(ctx.now()));
     let mut found = Vec::new();
     for token in valid {
         let entry = creation_entry(ctx, &token).await?;
-        let origin = entry.map(|it| creator.origin(&it.actor, ctx.project(), it.at));
-        if let Some(origin @ (Origin::User | Origin::Ambiguous)) = origin {
-            found.push((token, origin));
+        if let Some((_, author)) = entry.and_then(|it| creator.author(&it, ctx.project())) {
+            found.push((token, author));
         }
     }
     Ok(found)
@@ -269,22 +274,25 @@ fn token_warning(
     is_revoked: bool,
 ) -> String {
     let (id, project, subject) = (token.id, &token.project, token_subject(token));
+    let creator = origin.subject(email, &token.created_by);
     let replace = "create a new token for any script that uses it";
     let revoke = format!("revoke it with `vigilmon --project {project} token revoke {id}`");
     match (is_revoked, is_personal(token, email)) {
         (true, true) => format!("revoked {subject}; {replace}"),
-        (true, false) => format!("revoked {subject}, which {email} created; {replace}"),
+        (true, false) if token.created_by == email.as_str() => {
+            format!("revoked {subject}, which {email} created; {replace}")
+        }
+        (true, false) => format!("revoked {subject}, which was created with {creator}; {replace}"),
         (false, true) => format!("{subject} is still valid; {revoke}"),
-        (false, false) => format!(
-            "{} created {subject}, which is still valid; {revoke}",
-            origin.subject(email)
-        ),
+        (false, false) => format!("{creator} created {subject}, which is still valid; {revoke}"),
     }
 }
 
-/// Whether the token's label is the user's address.
+/// Whether the token's label starts with the user's address. Later in a label, as in `prometheus
+/// (lead@example.org)`, an address names the owner of a service that must keep working.
 fn is_personal(token: &ApiTokenRecord, email: &Email) -> bool {
-    Email::parse(&token.label).is_ok_and(|label| label == *email)
+    let first_word = token.label.split_whitespace().next().unwrap_or_default();
+    Email::parse(first_word.trim_end_matches([':', ','])).is_ok_and(|it| it == *email)
 }
 
 /// Whether a token or an invitation originates from the user.
@@ -298,10 +306,11 @@ enum Origin {
 }
 
 impl Origin {
-    /// The subject of a sentence about the creation.
-    fn subject(self, email: &Email) -> String {
+    /// The subject of a sentence about a creation by `actor`.
+    fn subject(self, email: &Email, actor: &str) -> String {
         match self {
-            Self::User => email.to_string(),
+            Self::User if actor == email.as_str() => email.to_string(),
+            Self::User => format!("the token `{}`", actor.trim_suffix(" (token)")),
             Self::Ambiguous | Self::Other => format!("{email} may have"),
         }
     }
@@ -325,6 +334,12 @@ impl<'a> Creator<'a> {
             creator.tokens.push((token, origin));
         }
         creator
+    }
+
+    /// The origin and the [subject](Origin::subject) of an action, unless it was someone else's.
+    fn author(&self, entry: &AuditEntry, project: &str) -> Option<(Origin, String)> {
+        let origin = self.origin(&entry.actor, project, entry.at);
+        (origin != Origin::Other).then(|| (origin, origin.subject(self.email, &entry.actor)))
     }
 
     /// Whom a name in a project's audit log meant. Labels can be reused after a revocation.

@@ -40,7 +40,8 @@ pub(crate) struct AddArgs {
     /// Lifetime of the token, such as 90d [default: no expiry]
     #[arg(long, value_name = "DURATION", value_parser = vigilmon_common::duration::parse)]
     ttl: Option<Duration>,
-    /// Name of the token, which identifies it in the audit log
+    /// Name of the token, which identifies it in the audit log. Start the label with a member's address to
+    /// revoke the token when that member is removed
     #[arg(
         long,
         value_name = "NAME",

@@ -227,3 +227,44 @@ fn offboarding_an_admin_on_call_lists_their_tokens_channel_and_rotations() {
         assert_eq!(run(&cli, "audit")[0]["action"], action);
     }
 }
+
+#[test]
+fn every_token_whose_label_starts_with_the_address_is_revoked_and_its_creator_is_named() {
+    let up = Up::start(&options());
+    let cli = up.cli();
+    let dev = Visitor::join(
+        &up,
+        &link(&cli, &format!("member invite {DEV} --role admin")),
+    );
+    let add = |creator: &Cli, role, label: &str| {
+        let token = creator.json(&["token", "add", "--role", role, "--label", label]);
+        up.cli()
+            .env("VIGILMON_TOKEN", token["token"].as_str().unwrap())
+    };
+    let laptop = add(&cli, "editor", "Dev@example.com laptop");
+    let phone = add(&cli, "viewer", "dev@example.com: phone");
+    let sender = add(&cli, "editor", "prometheus (dev@example.com)");
+    let form = [("label", "ops@example.org"), ("role", "admin")];
+    let page = dev.post("/settings/tokens", &form).body;
+    let (_, rest) = page.split_once(r#"id="made-secret" class="url">"#).unwrap();
+    let ops = up
+        .cli()
+        .env("VIGILMON_TOKEN", rest.split('<').next().unwrap());
+    let terraform = add(&ops, "admin", "terraform");
+    add(&ops, "viewer", "wall");
+    run(&ops, "member invite guest@example.com --role viewer");
+    run(&ops, "agent token add --region eu");
+
+    let printed = cli.run(&words("member remove dev@example.com")).err;
+    let valid = [&laptop, &phone, &sender, &terraform].map(is_valid);
+    assert_eq!(valid, [false, false, true, false]);
+    for expected in [
+        "`ops@example.org` in `default`, which dev@example.com created",
+        "`terraform` in `default`, which was created with the token `ops@example.org`",
+        "the token `ops@example.org` created the viewer token `wall`",
+        "the token `ops@example.org` created the agent token",
+        "which the token `ops@example.org` sent",
+    ] {
+        assert!(printed.contains(expected), "{expected}: {printed}");
+    }
+}
