@@ -188,6 +188,8 @@ pub struct StatusSummary {
     pub last_ping: Option<Time>,
     /// When the next ping is expected.
     pub due: Option<Time>,
+    /// The time of the forced resolution, while it is still down without an open incident.
+    pub muted_since: Option<Time>,
 }
 
 /// A heartbeat's detailed state, for display.

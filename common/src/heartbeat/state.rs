@@ -213,7 +213,10 @@ impl HeartbeatState {
     /// The state that lists sort and count by.
     #[must_use]
     pub fn status_summary(&self) -> StatusSummary {
+        let incidents = &self.durable.incidents;
+        let is_muted = self.status == HeartbeatStatus::Down && incidents.open.is_none();
         StatusSummary {
+            muted_since: incidents.last_ended_at.filter(|_| is_muted),
             status: self.status,
             since: self.since(),
             last_ping: self.durable.last_ping.map(|ping| ping.at),

@@ -358,9 +358,11 @@ pub(crate) fn of_monitor(summary: &decide::StatusSummary) -> Evaluable {
 }
 
 /// Whether a heartbeat with this status can be evaluated.
-pub(crate) const fn of_heartbeat(summary: &heartbeat::StatusSummary) -> Evaluable {
+pub(crate) fn of_heartbeat(summary: &heartbeat::StatusSummary) -> Evaluable {
     match summary.status {
-        HeartbeatStatus::Up | HeartbeatStatus::Late | HeartbeatStatus::Down => Evaluable::Yes,
+        HeartbeatStatus::Up | HeartbeatStatus::Late | HeartbeatStatus::Down => summary
+            .muted_since
+            .map_or(Evaluable::Yes, Evaluable::NotSince),
         HeartbeatStatus::New | HeartbeatStatus::Paused => Evaluable::NotSince(summary.since),
     }
 }

@@ -254,3 +254,33 @@ fn the_page_shows_a_gap_while_pings_are_missing_and_afterward() {
         .shows("<rect class=\"down gap\"")
         .shows("UTC: no ping for ");
 }
+
+#[test]
+fn a_heartbeat_that_is_down_after_a_forced_resolution_gains_no_uptime() {
+    let mut fixture = Fixture::start();
+    let url = add(&fixture, "job", &["--every", "1h"]);
+    let observed = |fixture: &Fixture| {
+        let uptime = fixture.cli.rows(&["uptime", "job"]).remove(0);
+        uptime["observed_seconds"].as_f64().unwrap()
+    };
+    ping(&format!("{url}/fail"));
+    let opened = fixture.wait_for("incident.opened", "job");
+    let resolve = ["incident", "resolve", "--force", opened.incident()];
+    fixture.cli.ok(&resolve);
+    fixture.wait_for("incident.resolved", "job");
+    let at_resolution = observed(&fixture);
+    fixture.wait_for_checks(3);
+    assert_eq!(observed(&fixture), at_resolution);
+    fixture.restart();
+    fixture.wait_for_checks(2);
+    assert!(observed(&fixture) <= at_resolution);
+
+    ping(&url);
+    wait::until_true_slow("the heartbeat is observed again", WAIT_TIMEOUT, || {
+        observed(&fixture) > at_resolution
+    });
+    ping(&format!("{url}/fail"));
+    wait::until_true("the next failure is notified", WAIT_TIMEOUT, || {
+        fixture.webhook_events("job").len() == 3
+    });
+}
