@@ -161,10 +161,20 @@ fn is_value(cell: &str) -> bool {
 fn ambiguity(cells: &Cells<'_>, title: &str, is_heartbeat: bool) -> Option<String> {
     let number = super::entry::number(cells.get(Column::Interval)?).filter(|it| *it > 0.0)?;
     let is_millis = cells.units.get(&Column::Interval) == Some(&1);
+    let is_hours = number % 3_600.0 == 0.0 && number % 1_000.0 != 0.0;
+    let is_short_as_millis = is_ambiguous(number / 1_000.0);
+    let has_two_readings = match is_millis {
+        true => is_heartbeat || is_short_as_millis,
+        false => !is_heartbeat && !is_short_as_millis && !is_hours,
+    };
     let (unit, symbol, value) = if is_ambiguous(number) {
         ("minutes", "min", format!("{number}m"))
-    } else if is_millis && (is_heartbeat || is_ambiguous(number / 1_000.0)) {
-        ("milliseconds", "ms", format!("{}s", number / 1_000.0))
+    } else if has_two_readings {
+        let value = match number % 1_000.0 == 0.0 {
+            true => format!("{}s", number / 1_000.0),
+            false => format!("{number}ms"),
+        };
+        ("milliseconds", "ms", value)
     } else {
         return None;
     };

@@ -164,3 +164,25 @@ fn a_spreadsheet_is_distinguished_from_an_archive() {
         assert_mentions(&rejected("list", &content), &[advice]);
     }
 }
+
+#[test]
+fn an_interval_that_may_be_in_milliseconds_is_not_imported_as_seconds() {
+    let (output, stderr) = imported(
+        "name,url,type,interval\na,https://a.test/,http,60000\nb,https://b.test/,http,45500\n\
+         c,https://c.test/,http,86400\nd,https://d.test/,http,29999\ne,,heartbeat,90500\n",
+    );
+    let names = |kind: &str| {
+        let all = output[kind].as_array().unwrap().iter();
+        Vec::from_iter(all.map(|it| it["name"].as_str().unwrap()))
+    };
+    assert_eq!(
+        [names("monitors"), names("heartbeats")],
+        [vec!["c", "d"], vec!["e"]]
+    );
+    assert_mentions(
+        &stderr,
+        &["write `60000s` or `60s`", "write `45500s` or `45500ms`"],
+    );
+    let (output, _) = imported("url,interval\nhttps://a.test/,45500ms\n");
+    assert_eq!(output["monitors"].as_array().unwrap().len(), 1);
+}
