@@ -15,6 +15,7 @@ use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
 use super::{Failure, Fleet, ProjectFleet};
+use crate::engine::projects::failing_name;
 
 impl Fleet {
     /// Routes the incidents that have reached no channel again and hands all over to the channels
@@ -39,6 +40,13 @@ impl ProjectFleet<'_> {
         let (routing, handoffs) = (self.project.routing(), incident.scheduled.handoffs.clone());
         let mut entries = Vec::new();
         if routing.has_rotations() {
+            let mut channels = routing.channels.values();
+            let failing = failing_name(&incident)
+                .and_then(|name| channels.find(|it| it.name.as_str() == name));
+            // A rotation delivers nothing itself, so it cannot recover.
+            if let Some(rotation) = failing.filter(|it| it.kind.is_rotation()) {
+                return self.resolve_channel_failing(&rotation.name, now).await;
+            }
             entries = self.hand_over(&mut incident, now);
         }
         if system::is_unreported(&incident, &routing) {

@@ -373,3 +373,24 @@ async fn references_that_became_invalid_are_rejected_by_the_owner() {
     }
     fixture.stop().await;
 }
+
+#[tokio::test]
+async fn a_failing_channel_stops_failing_once_it_is_a_rotation() {
+    for is_stored in [false, true] {
+        let mut fixture = Fixture::start().await;
+        let (pager, member) = (fixture.channel("pager").await, fixture.channel("a").await);
+        report(&fixture, pager.id, true).await;
+        let kind = rotation(&[member.id]);
+        if is_stored {
+            let change = vigilmon_store::Change::PutChannel(Box::new(Channel { kind, ..pager }));
+            fixture.stores.state.commit(vec![change]).await.unwrap();
+            fixture = fixture.restart(secs(1)).await;
+        } else {
+            set_kind(&fixture, "pager", kind).await.unwrap();
+        }
+        fixture.dispatch_due().await;
+        let expected = ["system.opened", "system.resolved"];
+        assert_eq!(fixture.queued_for(&member), expected);
+        fixture.stop().await;
+    }
+}
