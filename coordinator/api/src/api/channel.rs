@@ -92,6 +92,7 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
         tracing::warn!(channel = %channel.name, reason, "channel change leaves alerts open");
     }
     let mut wire = saved_to_wire(ctx, &channel, former_report.as_ref());
+    wire.warnings.extend(valid.start_warning);
     wire.warnings
         .extend(stored.changed_settings_warning(&channel, open));
     if let Some(before) = before {
@@ -228,6 +229,7 @@ struct ValidatedChannel {
     kind: Option<ChannelKind>,
     options: ChannelOptions,
     generated_secret: Option<String>,
+    start_warning: Option<String>,
 }
 
 /// Validates a new channel, or an update of `stored`. The engine checks the name and the fallback of an
@@ -238,7 +240,7 @@ async fn validate(
     mask: &[String],
     stored: Option<&Channel>,
 ) -> Result<ValidatedChannel> {
-    let input = error::required(input, "channel")?;
+    let mut input = error::required(input, "channel")?;
     let fields = mask.iter().map(|path| mask_field(path));
     let fields = fields.collect::<Result<Vec<_>>>()?;
     // Without a mask, an update sets the fields that are not empty.
@@ -275,7 +277,12 @@ async fn validate(
         true => matches!(input.kind, Some(v1::channel::Kind::Rotation(_))),
         false => stored.is_some_and(|it| it.kind.is_rotation()),
     };
-    let sealed = if sets_kind && let Some(v1::channel::Kind::Rotation(settings)) = &input.kind {
+    let mut start_warning = None;
+    let sealed = if sets_kind && let Some(v1::channel::Kind::Rotation(settings)) = &mut input.kind {
+        if let Some(stored) = stored {
+            let zone = time_zone.as_ref().unwrap_or(&stored.time_zone);
+            start_warning = rotation::complete_start(ctx, stored, settings, zone);
+        }
         rotation::check_settings(ctx, settings, stored, &mut problems).map(|kind| (kind, None))
     } else if sets_kind {
         trust::check_recipients(ctx, input.kind.as_ref(), &mut problems);
@@ -314,6 +321,7 @@ async fn validate(
             notify_shifts: notify_shifts.filter(|_| sets_kind),
         },
         generated_secret: generated_secret.flatten(),
+        start_warning,
     })
 }
 

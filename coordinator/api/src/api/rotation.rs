@@ -182,15 +182,39 @@ pub fn deletion_warning(ctx: &Viewer, channel: &Channel) -> Option<String> {
 /// Adjusts the start of a rotation whose members were edited in the dashboard, so that the current
 /// turn continues. Invalid input is reported when it is saved.
 pub fn keep_current_turn(ctx: &Viewer, id: ChannelId, input: &mut v1::Channel) {
-    let Some(v1::channel::Kind::Rotation(settings)) = &mut input.kind else {
-        return;
-    };
+    if let Some(v1::channel::Kind::Rotation(settings)) = &mut input.kind {
+        let zone = Zone::parse(&input.time_zone, &mut Problems::none());
+        adjust_start(ctx, id, settings, &zone);
+    }
+}
+
+/// Gives an update that omits `start` one that continues the current turn. `zone` is the channel's after the
+/// update. Returns a warning if that is not the stored one.
+pub(super) fn complete_start(
+    ctx: &Viewer,
+    stored: &Channel,
+    settings: &mut v1::RotationChannel,
+    zone: &Zone,
+) -> Option<String> {
+    let is_omitted = settings.members.len() > 1 && settings.start.trim().is_empty();
+    let rotation = stored.kind.rotation().filter(|_| is_omitted)?;
+    let former = rotation.start.map_or_default(format_time);
+    settings.start.clone_from(&former);
+    adjust_start(ctx, stored.id, settings, zone);
+    (settings.start != former).then(|| {
+        format!(
+            "`start` is now {}, which continues the current shift; copy it to any file that declares this rotation",
+            settings.start
+        )
+    })
+}
+
+fn adjust_start(ctx: &Viewer, id: ChannelId, settings: &mut v1::RotationChannel, zone: &Zone) {
     let (now, directory, mut ignored) = (ctx.now(), ctx.directory(), Problems::none());
-    let zone = Zone::parse(&input.time_zone, &mut ignored);
     let draft = rotation_from_wire(settings, &mut ignored);
     let edited = draft.resolve(&|name| Some(directory.channel(name)?.id), &mut ignored);
     let has_valid_start = edited.start.is_some() || draft.start.trim().is_empty();
-    let start = calendar(&directory).start_after_member_edit(id, &edited, &zone, now);
+    let start = calendar(&directory).start_after_member_edit(id, &edited, zone, now);
     if let Some(start) = start.filter(|_| has_valid_start) {
         settings.start = format_time(start);
     }

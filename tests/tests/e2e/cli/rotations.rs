@@ -1,13 +1,18 @@
 //! Rotations and overrides through the CLI and configuration files.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use serde_json::json;
+use vigilmon_common::time::Time;
+use vigilmon_tests::background;
 use vigilmon_tests::cli::Done;
 use vigilmon_tests::docs::{Reader, blocks};
-use vigilmon_tests::receiver::{Receiver, SECRET};
+use vigilmon_tests::receiver::{Manner, Receiver, SECRET};
 use vigilmon_tests::services::Services;
 use vigilmon_tests::up::{Options, Up};
 
 use crate::cli::export::{apply, assert_round_trip, run};
+use crate::fixture::WAIT_TIMEOUT;
 
 const PAGE: &str = "alerting/on-call.md";
 
@@ -138,6 +143,55 @@ fn repeated_members_and_notify_shifts_survive_edits_and_an_export() {
         assert_eq!(apply(&up, &file).code, 0);
         assert_eq!(settings()["notify_shifts"], expected);
     }
+}
+
+#[test]
+fn editing_the_members_keeps_the_current_one_on_call() {
+    let up = Up::start(&Options::coordinator());
+    for name in ["a", "b", "c", "d", "e"] {
+        run(
+            &up,
+            &format!("channel add {name} --webhook http://127.0.0.1:1/"),
+        );
+    }
+    let now = Time::EPOCH + UNIX_EPOCH.elapsed().unwrap();
+    let start = (now - Duration::from_hours(37 * 24)).to_date();
+    let add = "channel add rot --rotation a,b,c,d --tz Pacific/Auckland";
+    run(&up, &format!("{add} --start {start}T09:00"));
+    let duty = || up.cli().rows(&["on-call", "list"]).remove(0);
+    let before = duty();
+    assert_eq!(before["channels"], json!(["b"]));
+    for members in ["a,b,c", "a,b,c,e", "b,e,a,c"] {
+        let done = run(&up, &format!("channel edit rot --rotation {members}"));
+        assert_eq!(duty(), before, "{members}");
+        let is_warned = done.err.contains("which continues the current shift");
+        assert!(is_warned || members != "a,b,c", "{done:#?}");
+    }
+    run(
+        &up,
+        &format!("channel edit rot --rotation a,b,c --start {start}T09:00"),
+    );
+    assert_eq!(duty()["channels"], json!(["c"]));
+}
+
+#[test]
+fn a_failing_channel_that_a_file_turns_into_a_rotation_stops_failing() {
+    let (up, receiver) = (Up::start(&Options::coordinator()), Receiver::start());
+    receiver.behave("pager", Manner::Status(410));
+    for name in ["pager", "a"] {
+        let url = receiver.url(name);
+        run(
+            &up,
+            &format!("channel add {name} --webhook {url} --secret {SECRET}"),
+        );
+    }
+    let url = run(&up, "heartbeat add job --every 1h --notify pager").out;
+    background::get(&format!("{}/fail", url.trim())).unwrap();
+    let wait_for = |kind: &str| receiver.wait_for("a", kind, WAIT_TIMEOUT, |it| it.kind() == kind);
+    wait_for("system.opened");
+    let done = apply(&up, "channels: [{name: pager, rotation: {members: [a]}}]");
+    assert_eq!(done.code, 0, "{done:#?}");
+    wait_for("system.resolved");
 }
 
 #[test]

@@ -123,6 +123,10 @@ fn merge(stored: Option<Kind>, changes: Kind, paths: &[String]) -> Kind {
             Kind::Webhook(stored)
         }
         (Some(Kind::Rotation(mut stored)), Kind::Rotation(changes)) => {
+            if changes.members.len() > 1 && changes.members != stored.members {
+                // Without `--start`, the coordinator then continues the current shift.
+                stored.start.clear();
+            }
             for path in paths {
                 match path.as_str() {
                     "rotation.members" => stored.members.clone_from(&changes.members),
