@@ -31,7 +31,7 @@ use crate::incident::{
 };
 use crate::notify::body::Body;
 use crate::notify::channel::{Channel, event};
-use crate::notify::dependencies::Kind;
+use crate::notify::dependencies::{Kind, holder};
 use crate::notify::matching::{MatchInput, SelectionRule, includes_event, select_channels};
 use crate::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose};
 use crate::notify::routing::Routing;
@@ -259,9 +259,10 @@ fn is_default_routed(incident: &Incident, notify: &[ChannelId], routing: &Routin
         .any(|(_, by)| matches!(by, SelectionRule::Default))
 }
 
-/// Whether no channel that can deliver was notified or sent a copy. After an acknowledgment, any
+/// Whether no channel that can deliver was notified, of the incident or of the ancestor that holds it, or
+/// sent a copy. After an acknowledgment, any
 /// notified channel counts, and so does a held notification that it canceled.
-fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
+pub(super) fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
     let scheduled = &incident.scheduled;
     let listed = incident.notified.iter().map(|it| it.channel);
     let mut notified = listed.filter(|it| steps::is_notified(incident, *it));
@@ -274,7 +275,15 @@ fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
     }
     let copied = scheduled.handoffs.copies.iter().map(|(to, _)| *to);
     let case = MatchInput::of(incident);
-    !notified.chain(copied).any(|it| routing.delivers(it, &case))
+    let covered = scheduled
+        .entries
+        .iter()
+        .map(|it| it.channel)
+        .filter(|it| is_held(incident, *it) && holder(incident, *it, Kind::Opening).is_some());
+    !notified
+        .chain(copied)
+        .chain(covered)
+        .any(|it| routing.delivers(it, &case))
 }
 
 pub(super) fn missing_steps(

@@ -9,7 +9,7 @@ use crate::incident::{Incident, Resolution, ScheduledKind, Scope};
 use crate::notify::channel::event;
 use crate::notify::matching::{MatchInput, SelectionRule, includes_event, select_channels};
 use crate::notify::routing::Routing;
-use crate::notify::{handoff, steps};
+use crate::notify::{handoff, reroute, steps};
 
 /// The global incident of an ancestor, as far as it affects the dependents.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -74,8 +74,8 @@ impl Outage {
     }
 }
 
-/// The channels whose opening notification is held, or has yet to be added for a new route or
-/// after a handoff.
+/// The channels whose opening notification is held, or has yet to be added for a new route, by
+/// default routing or after a handoff.
 ///
 /// The owners of an ancestor and of its dependents run concurrently. Without these channels, the
 /// dependents could be notified first when a silence ends or a common ancestor recovers.
@@ -86,9 +86,12 @@ fn upcoming(
 ) -> impl Iterator<Item = ChannelId> {
     let entries = incident.scheduled.entries.iter();
     let held = entries.filter(|entry| entry.kind == ScheduledKind::Held);
-    let routed = select_channels(&MatchInput::of(incident), &[], routing).into_iter();
-    let routed = routed.filter(|(_, by)| {
-        matches!(by, SelectionRule::Route(_)) && includes_event(by.events(), event::OPENED)
+    let is_unreported = reroute::is_unreported(incident, routing);
+    let routed = select_channels(&MatchInput::of(incident), notify, routing).into_iter();
+    let routed = routed.filter(|(_, by)| match by {
+        SelectionRule::Route(_) => includes_event(by.events(), event::OPENED),
+        SelectionRule::Default => is_unreported,
+        SelectionRule::Notify => false,
     });
     let mut channels: BTreeSet<ChannelId> = routed.map(|(channel, _)| channel).collect();
     channels.extend(on_duty(incident, notify, routing));

@@ -1,6 +1,6 @@
 //! Dependencies with real agents: one alert for the root cause, and no outage without an alert.
 
-use vigilmon_tests::receiver::SECRET;
+use vigilmon_tests::receiver::{Delivery, SECRET};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::wait;
 
@@ -96,4 +96,41 @@ fn a_dependent_of_a_healthy_monitor_is_notified() {
     web.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "web");
     assert_eq!(fixture.webhook_events("router"), [""; 0]);
+}
+
+#[test]
+fn a_new_default_channel_receives_at_most_the_root_cause() {
+    const SECOND: &str = "second";
+    for is_replaced in [false, true] {
+        let fixture = Fixture::start();
+        let [router, web] = [(); 2].map(|()| Target::start());
+        add_hourly(&fixture, "router", &router);
+        fixture.add_monitor("web", &web.url(), &["--depends-on", "router"]);
+        for target in [&router, &web] {
+            target.behave(Behaviour::status(503));
+        }
+        fixture.wait_for("incident.opened", "router");
+        wait_for_delivery(&fixture, "waiting", "held by dependency `router` (outage)");
+        if is_replaced {
+            fixture.cli.ok(&["channel", "remove", HOOK]);
+        }
+        let url = fixture.receiver.url(SECOND);
+        let add = ["channel", "add", SECOND, "--webhook", &url];
+        fixture.cli.ok(&[&add[..], &["--secret", SECRET]].concat());
+        let pages = || {
+            let mut all = fixture.receiver.messages(SECOND);
+            all.retain(|it| it.kind() == "incident.opened");
+            Vec::from_iter(all.iter().map(|it| it.monitor().to_owned()))
+        };
+        fixture.wait_for_checks(3);
+        assert_eq!(pages(), ["router"][..usize::from(is_replaced)]);
+
+        // The dependent outlasts its ancestor.
+        fixture.cli.ok(&["monitor", "pause", "router"]);
+        let channel = if is_replaced { SECOND } else { HOOK };
+        let is_page = |it: &Delivery| it.monitor() == "web";
+        fixture
+            .receiver
+            .wait_for(channel, "web", WAIT_TIMEOUT, is_page);
+    }
 }
