@@ -44,6 +44,7 @@ pub mod receipts;
 pub mod reminders;
 pub mod reroute;
 pub mod resend;
+pub mod restored;
 pub mod rotation_gaps;
 pub mod route;
 pub mod routing;

@@ -50,7 +50,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
     if args.file.is_dir() {
         anyhow::bail!(describe_directory(&args.file)?);
     }
-    let (read, keys) = keys::read_backup(&args.file, args.keys.as_deref())?;
+    let (mut read, keys) = keys::read_backup(&args.file, args.keys.as_deref())?;
     let directory = &keys.path;
     let mut files = Vec::new();
     for name in [secret::FILE, CA_FILE, CA_KEY_FILE] {
@@ -63,7 +63,9 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
     }
     let readable = |name| Some((name, fs::read(directory.join(name)).ok()?));
     files.extend(TOKEN_FILES.into_iter().filter_map(readable));
-    let (state, now) = (&read.state, SystemClock::shared().now());
+    let now = SystemClock::shared().now();
+    let has_outdated_incidents = read.mark_outdated_incidents(now);
+    let state = &read.state;
     let open = state.incidents.values().filter(|i| i.is_open());
     let mut summary = format!(
         "restored {}, {}, {}, {}, {} and {} from the backup of {} into {}\n\
@@ -96,6 +98,10 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
         summary += &format!("warning: {warning}\n");
     }
     summary += &describe_open_incidents(state);
+    if has_outdated_incidents {
+        summary += "The backup is over ten minutes old, so unacknowledged incidents also alert\n\
+                    again by themselves, at their next failed check or failure ping.\n";
+    }
     summary += &describe_mutes(state);
     let epoch = Epoch::new(now, random::bytes());
     read.restore(&args.data, &files, epoch)?;
@@ -146,7 +152,7 @@ fn describe_newer(file: &Path, created_at: Time) -> Option<String> {
     ))
 }
 
-/// Their alerts are not repeated, because a planned move would page for every acknowledged outage.
+/// They stay open, because a planned move would page for every acknowledged outage.
 fn describe_open_incidents(state: &State) -> String {
     let open = state
         .incidents

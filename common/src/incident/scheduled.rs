@@ -26,6 +26,8 @@ pub struct Scheduled {
     pub handoffs: Handoffs,
     /// Whether this system incident follows the routing of its monitors. See [`crate::notify::audience`].
     pub has_audience: bool,
+    /// Whether it is from an old backup, and has not alerted since. See [`crate::notify::restored`].
+    pub is_restored: bool,
 }
 
 /// What channels have received, beyond the list of notified ones: in earlier shifts of a rotation

@@ -74,6 +74,7 @@ pub fn plan(
         .last_alert()
         .is_some_and(|it| it.seq == incident.seq());
     let reports_failure = is_alert || pages_again(incident);
+    incident.scheduled.is_restored &= !reports_failure;
     // An alert or the resolution cancels the waiting entries.
     if is_alert || !incident.is_open() {
         incident.scheduled.entries.clear();

@@ -19,6 +19,7 @@ use std::{fs, io};
 
 use futures_util::{Stream, stream};
 use vigilmon_common::id::Epoch;
+use vigilmon_common::notify::restored;
 use vigilmon_common::time::Time;
 use vigilmon_proto::store::v1 as pb;
 
@@ -262,6 +263,15 @@ fn restore_history(mut table: Table, mut reader: Reader, to: &dyn Tables) -> Res
 }
 
 impl Backup {
+    /// Marks the incidents that [alert again](restored) if the backup is restored now. Returns whether there are any.
+    pub fn mark_outdated_incidents(&mut self, now: Time) -> bool {
+        let all = self.state.incidents.values();
+        let outdated = all.filter(|it| restored::must_repeat(it, self.created_at, now));
+        let ids = Vec::from_iter(outdated.map(|it| it.id));
+        state::mark_restored(&mut self.entries, &ids);
+        !ids.is_empty()
+    }
+
     /// Creates the stores in an empty directory, and copies the files in `keys` into it.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 //! simulate failures.
 
 use std::collections::HashMap;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
@@ -95,6 +95,7 @@ struct ReceiverState {
     behaviors: HashMap<String, Manner>,
     deliveries: Vec<Delivery>,
     signature_errors: Vec<String>,
+    clock_behind: Duration,
 }
 
 /// A receiver with one inbox per URL path. It stops when it is dropped.
@@ -122,6 +123,11 @@ impl Receiver {
     pub fn behave(&self, inbox: &str, behavior: Manner) {
         let mut state = self.served.lock();
         state.behaviors.insert(inbox.to_owned(), behavior);
+    }
+
+    /// Sets the clock back, to accept the signatures of a sender whose clock is behind.
+    pub fn set_clock_behind(&self, behind: Duration) {
+        self.served.lock().clock_behind = behind;
     }
 
     /// All requests to an inbox so far. Panics if any request had an invalid signature.
@@ -196,7 +202,12 @@ async fn receive(
             .and_then(|id| id.to_str().ok())
             .unwrap_or_default();
         let body = serde_json::from_slice(&raw).unwrap_or(Value::Null);
-        if let Err(error) = verifier.verify(&raw, &headers) {
+        let now = (UNIX_EPOCH + state.clock_behind).elapsed();
+        let now = now
+            .expect("the clock is after the Unix epoch")
+            .as_secs()
+            .cast_signed();
+        if let Err(error) = verifier.verify_with_timestamp(&raw, &headers, now) {
             state
                 .signature_errors
                 .push(format!("{inbox} {id}: {error}"));

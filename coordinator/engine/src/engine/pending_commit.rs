@@ -14,6 +14,7 @@ use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntryState, OutboxEntrySubject};
 use vigilmon_common::notify::plan::plan;
 use vigilmon_common::notify::reroute::reroute;
+use vigilmon_common::notify::restored;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::{receipts, silenced, warnings};
 use vigilmon_common::time::Time;
@@ -247,6 +248,23 @@ impl PendingCommit {
             notifications = entries.len(),
             "incident rerouted after a configuration change"
         );
+        self.entries.extend(entries);
+        Some(self.put(incident))
+    }
+
+    /// Applies [`restored::repeat`]. Returns the incident if that has changed it, for the state that owns it.
+    pub(super) fn repeat_restored(
+        &mut self,
+        context: &EngineContext,
+        open: Option<&Incident>,
+        notify: &[ChannelId],
+        now: Time,
+    ) -> Option<&Incident> {
+        let mut incident = open.filter(|it| it.scheduled.is_restored)?.clone();
+        self.dependencies.prepare(context, &mut incident, now);
+        let routing = self.routing(context, incident.project());
+        let mut next = || context.outbox_ids.next();
+        let entries = restored::repeat(&mut incident, notify, &routing, now, &mut next)?;
         self.entries.extend(entries);
         Some(self.put(incident))
     }

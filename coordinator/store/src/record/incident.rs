@@ -75,6 +75,7 @@ impl Stored for Incident {
             handoffs: rotation::handoffs_message(&self.scheduled.handoffs),
             jumps: self.latest.jumps.as_ref().map(jumps_message),
             has_audience: self.scheduled.has_audience,
+            is_restored: self.scheduled.is_restored,
         }
     }
 
@@ -137,6 +138,7 @@ impl Stored for Incident {
                 dependencies: dependencies::from_message(m.dependencies.unwrap_or_default())?,
                 handoffs: rotation::handoffs(&m.handoffs.unwrap_or_default())?,
                 has_audience: m.has_audience,
+                is_restored: m.is_restored,
             }),
         };
         incident.clear_outdated_acknowledgment();

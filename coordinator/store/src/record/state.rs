@@ -7,7 +7,7 @@
 mod parallel;
 mod verification;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -516,6 +516,21 @@ pub(crate) fn restored(
     let mut writes: Vec<Write> = kept.collect();
     writes.extend(replacement.clone());
     writes
+}
+
+/// Sets `is_restored` in the records of these incidents.
+pub(crate) fn mark_restored(entries: &mut [Entry], incidents: &[IncidentId]) {
+    let keys = BTreeSet::from_iter(
+        incidents
+            .iter()
+            .map(|id| fleet(Table::Incident, id.as_bytes())),
+    );
+    for (_, value) in entries.iter_mut().filter(|(key, _)| keys.contains(key)) {
+        if let Ok(mut incident) = unframe::<pb::Incident>(value) {
+            incident.is_restored = true;
+            *value = frame(&incident);
+        }
+    }
 }
 
 /// The entries that join a state to a history from another moment, given the last commit and the

@@ -207,6 +207,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             }),
         }),
         scheduled: Box::new(Scheduled {
+            is_restored: true,
             has_audience: true,
             handoffs: vigilmon_common::incident::Handoffs {
                 escalated: [ChannelId::from_bytes([1; 16])].into(),

@@ -93,6 +93,55 @@ fn the_incidents_that_do_not_alert_again_are_listed_and_can_be_made_to_alert() {
 }
 
 #[test]
+fn an_unacknowledged_incident_from_an_old_backup_alerts_once_at_its_next_failure() {
+    const NAMES: [&str; 4] = ["shop", "nightly", "known", "idle"];
+    let mut fixture = Fixture::start_with(|options, _| {
+        let options = options.embedded().fault("none");
+        options.env("VIGILMON_FAULT_CLOCK_BEHIND", "32400")
+    });
+    fixture.receiver.set_clock_behind(Duration::from_hours(9));
+    let (cli, target) = (fixture.cli.clone(), Target::start());
+    for name in ["shop", "known"] {
+        fixture.add_monitor(name, &target.url(), &[]);
+    }
+    let [nightly, idle] =
+        ["nightly", "idle"].map(|name| ok(&cli, &format!("heartbeat add {name} --every 1d")));
+    let fail = |url: &str| background::get(&format!("{}/fail", url.trim())).unwrap();
+    target.behave(Behaviour::status(503));
+    fail(&nightly);
+    fail(&idle);
+    let [.., known, _] = NAMES.map(|it| fixture.wait_for("incident.opened", it));
+    ok(&cli, &format!("incident ack {}", known.incident()));
+    // The backup must not contain the openings as pending notifications.
+    fixture.wait_for("incident.updated", "known");
+    fixture.wait_for_checks(2);
+    let [file, old] = ["backup", "old"].map(|it| fixture.up.directory().join(it));
+    back_up(&fixture.up, &file);
+    fixture.up.stop();
+    fs::rename(fixture.up.data(), &old).unwrap();
+    let (_, stderr) = restore(&file, &fixture.up.data(), Some(&old));
+
+    fixture.receiver.set_clock_behind(Duration::ZERO);
+    let pages = |fixture: &Fixture| {
+        let events = NAMES.map(|name| fixture.webhook_events(name));
+        events.map(|all| all.iter().filter(|it| *it == "incident.opened").count())
+    };
+    for _ in 0..2 {
+        fixture.up.start_again(&Options::new().embedded());
+        fail(&nightly);
+        wait::until_true("both page again", WAIT_TIMEOUT, || {
+            pages(&fixture)[..2] == [2, 2]
+        });
+        fixture.wait_for_checks(3);
+        assert_eq!(pages(&fixture), [2, 2, 1, 1]);
+    }
+    assert!(
+        stderr.contains("unacknowledged incidents also alert"),
+        "{stderr}"
+    );
+}
+
+#[test]
 fn a_muted_monitor_is_listed_and_can_be_made_to_alert() {
     let mut fixture = Fixture::start_with(|options, _| options.embedded());
     let target = Target::start();

@@ -376,6 +376,7 @@ impl Owner {
             entry.state.incident().map(|it| it.id),
             entry.state.is_failing(),
         );
+        let is_failure = matches!(input, Input::Ping(ping) if ping.signal.is_failure());
         let result = entry.state.on(input, now, &mut self.effects);
         // A flapping job fails and recovers without a transition.
         if before.is_some() && entry.state.is_failing() != was_failing {
@@ -408,6 +409,13 @@ impl Owner {
                 Effect::Save => {
                     out.save.insert(id);
                 }
+            }
+        }
+        // Only a ping shows that the job has not recovered since a backup.
+        if is_failure && was_failing {
+            let (open, notify) = (entry.state.incident(), &entry.state.heartbeat().spec.notify);
+            if let Some(committed) = out.repeat_restored(&self.context, open, notify, now) {
+                entry.state.merge_committed(committed);
             }
         }
         let summary = entry.state.status_summary();

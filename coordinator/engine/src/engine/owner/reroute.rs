@@ -71,7 +71,17 @@ impl Owner {
             }
             drop(directory);
             watched.state.refresh_incident(now);
-            let (open, notify) = (watched.state.incident(), &watched.monitor.spec.notify);
+            let notify = &watched.monitor.spec.notify;
+            // The checks also count as failing without any result, as when no agent reaches a new host.
+            let has_failed = watched.state.status_summary().failing;
+            let failing = watched.state.incident().filter(|_| has_failed);
+            if let Some(committed) = out.repeat_restored(&self.context, failing, notify, now) {
+                watched.state.merge_committed(committed);
+            }
+            let open = watched.state.incident();
+            if open.is_some_and(|it| it.scheduled.is_restored) {
+                self.reroutes.add(id);
+            }
             if let Some(committed) = out.reroute(&self.context, routing, open, notify, now) {
                 watched.state.merge_committed(committed);
             }
