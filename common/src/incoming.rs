@@ -22,7 +22,7 @@ mod state;
 pub use limits::Usage;
 pub use list::ListEntry;
 pub(crate) use list::rule;
-pub use losses::{Loss, Losses, is_unrouted};
+pub use losses::{Loss, Losses, UnroutedAlert, replaces};
 pub(crate) use request::with_source_line;
 pub use request::{Alert, EXAMPLE, LABEL, RULE_LABEL, Request};
 pub use selector::selector;

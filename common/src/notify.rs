@@ -28,6 +28,7 @@ pub mod default_alerts;
 pub mod delivery;
 pub mod dependencies;
 pub mod email;
+pub mod exclusion;
 pub mod explain;
 pub mod feedback;
 pub mod gaps;

@@ -5,11 +5,12 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use vigilmon_model::annotations::{Annotations, DESCRIPTION_MAX, check_link};
-use vigilmon_model::id::{IncidentId, ProjectId};
+use vigilmon_model::id::{IncidentId, MonitorId, ProjectId};
 use vigilmon_model::identity::incoming_alert_id;
 use vigilmon_model::monitor::Severity;
+use vigilmon_model::monitor::draft::LABELS_MAX;
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::problem::Problems;
 use vigilmon_model::text::truncate_chars;
@@ -23,6 +24,9 @@ pub const EXAMPLE: &str = r#"{"alerts": [{"labels": {"alertname": "Example"}}]}"
 pub const LABEL: (&str, &str) = ("incoming", "true");
 /// The label with the name of an alert's rule.
 pub const RULE_LABEL: &str = "alertname";
+
+/// The label with the ID of an alert that has more labels than a silence can list.
+pub(super) const ID_LABEL: &str = "incoming_id";
 
 pub(super) const NAME_MAX: usize = 100;
 /// The labels that identify what failed, in order of preference. `pod` is late, because it is often the
@@ -42,8 +46,10 @@ const RESOURCE_LABELS: [&str; 13] = [
     "device",
     "name",
 ];
-/// The number of labels in addition to [`LABEL`] and `alertname`.
-const OTHER_LABELS_MAX: usize = 62;
+/// The limits on the labels other than Vigilmon's own and `alertname`: their number, and their characters. Escalations
+/// match the stored labels, and a request can have megabytes of them.
+const OTHER_LABELS_MAX: usize = 512;
+const OTHER_LABELS_SIZE_MAX: usize = 62 * (LABEL_KEY_MAX + LABEL_VALUE_MAX);
 const LABEL_KEY_MAX: usize = 63;
 const LABEL_VALUE_MAX: usize = 200;
 /// The annotations that can be the reason, in order of preference. Grafana sets `Error` if a query fails.
@@ -93,6 +99,15 @@ impl Request {
 }
 
 impl Alert {
+    /// The alert that a sender's `labels` would open.
+    pub(crate) fn with_labels(labels: &BTreeMap<String, String>) -> Self {
+        Self::parse(
+            &json!({ "labels": labels }),
+            ProjectId::DEFAULT,
+            Time::EPOCH,
+        )
+    }
+
     fn parse(alert: &Value, project: ProjectId, now: Time) -> Self {
         let labels = texts(&alert["labels"]);
         let annotations = texts(&alert["annotations"]);
@@ -117,14 +132,15 @@ impl Alert {
         let fingerprint = text(&alert["fingerprint"]).unwrap_or_default();
         let pairs = labels.iter().map(|(key, value)| (*key, value.as_ref()));
         let status = alert["status"].as_str().unwrap_or_default();
+        let id = incoming_alert_id(project, &fingerprint, pairs);
         Self {
             details: MonitorDetails {
-                id: incoming_alert_id(project, &fingerprint, pairs),
+                id,
                 name: name(&labels),
                 kind: MonitorDetails::INCOMING.to_owned(),
                 target: String::new(),
                 invert: false,
-                labels: kept_labels(&labels),
+                labels: kept_labels(&labels, id),
                 annotations: Annotations::with_source(
                     description(&annotations, shown, source.as_deref()),
                     link(&alert["annotations"]["runbook_url"]),
@@ -175,18 +191,32 @@ fn name(labels: &Labels<'_>) -> String {
     }
 }
 
-fn kept_labels(labels: &Labels<'_>) -> BTreeMap<String, String> {
-    let others = labels
-        .iter()
-        .filter(|(key, _)| ![RULE_LABEL, LABEL.0].contains(key));
-    let all = others
-        .take(OTHER_LABELS_MAX)
-        .chain(labels.get_key_value(RULE_LABEL));
-    let cut = all.map(|(key, value)| (line(key, LABEL_KEY_MAX), line(value, LABEL_VALUE_MAX)));
-    let own = (LABEL.0.to_owned(), LABEL.1.to_owned());
-    cut.filter(|(key, _)| !key.is_empty())
-        .chain([own])
-        .collect()
+/// Drops the longest keys first. Generated keys are long, and those that people route by are short.
+fn kept_labels(labels: &Labels<'_>, id: MonitorId) -> BTreeMap<String, String> {
+    let mut own = BTreeMap::from([(LABEL.0.to_owned(), LABEL.1.to_owned())]);
+    if labels.len() + usize::from(!labels.contains_key(LABEL.0)) > LABELS_MAX {
+        own.insert(ID_LABEL.to_owned(), id.to_string());
+    }
+    let shortened = |key: &str| {
+        (
+            line(key, LABEL_KEY_MAX),
+            line(&labels[key], LABEL_VALUE_MAX),
+        )
+    };
+    let mut others = Vec::from_iter(labels.keys().copied());
+    others.retain(|key| *key != RULE_LABEL && !own.contains_key(*key));
+    others.sort_by_key(|key| key.len());
+    let mut size = 0;
+    let others = others.into_iter().take(OTHER_LABELS_MAX).map(shortened);
+    let others = others.take_while(|(key, value)| {
+        size += key.chars().count() + value.chars().count();
+        size <= OTHER_LABELS_SIZE_MAX
+    });
+    let rule = labels
+        .contains_key(RULE_LABEL)
+        .then(|| shortened(RULE_LABEL));
+    let all = others.chain(rule).filter(|(key, _)| !key.is_empty());
+    all.chain(own).collect()
 }
 
 /// The text for the reason.
@@ -336,7 +366,7 @@ mod tests {
                 (true, Severity::Critical)
             );
             assert!((1..=NAME_MAX).contains(&facts.name.chars().count()));
-            assert!(facts.labels.len() <= 64 && facts.labels["incoming"] == "true");
+            assert!(facts.labels.len() <= 512 + 3 && facts.labels["incoming"] == "true");
             let texts = facts.labels.iter().flat_map(|(key, value)| [key, value]);
             for text in texts.chain([&facts.name, &alert.reason.text]) {
                 assert!(text.chars().count() <= 300 && !text.contains(char::is_control));

@@ -7,11 +7,12 @@ use vigilmon_model::monitor::draft::LABELS_MAX;
 use vigilmon_model::monitor::draft::common::check_label_selector;
 use vigilmon_model::problem::Problems;
 
+use super::request::ID_LABEL;
 use super::{LABEL, RULE_LABEL, rule};
 use crate::incident::MonitorDetails;
 
 /// These keep a selector narrow if an alert has too many labels.
-const FIRST: [&str; 3] = [LABEL.0, RULE_LABEL, "severity"];
+const FIRST: [&str; 4] = [LABEL.0, ID_LABEL, RULE_LABEL, "severity"];
 
 /// As many of an alert's labels as a silence accepts. `None` unless it is an alert with a rule, because the
 /// selector could otherwise match unrelated alerts.
@@ -20,7 +21,7 @@ pub fn selector(facts: &MonitorDetails) -> Option<BTreeMap<String, String>> {
     rule(&facts.labels).filter(|_| facts.is_incoming())?;
     let mut labels = Vec::from_iter(facts.labels.clone());
     labels.retain(is_accepted);
-    labels.sort_by_key(|(key, _)| !FIRST.contains(&key.as_str()));
+    labels.sort_by_key(|(key, _)| (!FIRST.contains(&key.as_str()), key.len()));
     Some(labels.into_iter().take(LABELS_MAX).collect())
 }
 

@@ -15,6 +15,7 @@ use crate::fleet::unevaluated::outages;
 use crate::incident::{Incident, NotifiedChannel, Subject};
 use crate::notify::channel::{Route, event};
 use crate::notify::dependencies::Outage;
+use crate::notify::exclusion::excluding_route;
 use crate::notify::hold::Reason;
 use crate::notify::matching::{
     MatchInput, includes_event, mismatches, select_channels, silenced, steps,
@@ -44,6 +45,8 @@ pub struct Audience {
     routes: BTreeSet<RouteId>,
     /// The subset of `channels` that is notified when a silence ends.
     silenced: BTreeSet<ChannelId>,
+    /// Whether a route to nobody excludes the monitor's outages.
+    is_excluded: bool,
 }
 
 impl Audience {
@@ -56,13 +59,14 @@ impl Audience {
             silenced: channels.iter().copied().filter(is_silenced).collect(),
             channels,
             routes: routes(spec, routing).collect(),
+            is_excluded: excluding_route(&case(spec), &spec.notify, routing).is_some(),
         }
     }
 
-    /// Whether silences hold the notifications to all channels.
+    /// Whether silences hold the notifications to all channels, or a route excludes the monitor.
     #[must_use]
     pub fn is_silenced(&self) -> bool {
-        !self.channels.is_empty() && self.silenced == self.channels
+        self.is_excluded || (!self.channels.is_empty() && self.silenced == self.channels)
     }
 
     /// The same audience at a time without silences.

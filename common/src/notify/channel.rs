@@ -386,7 +386,7 @@ pub struct Route {
     pub events: Vec<String>,
     /// Empty means global only.
     pub scopes: Vec<Scope>,
-    /// The channels to notify immediately.
+    /// The channels to notify immediately. Empty in a route to [nobody](super::exclusion).
     pub to: Vec<ChannelId>,
     /// The escalation steps.
     pub then: Vec<Step>,
@@ -396,6 +396,14 @@ pub struct Route {
     /// Incremented on every save. Used as the ETag.
     pub version: u64,
     pub project: ProjectId,
+}
+
+impl Route {
+    /// See [`super::exclusion`].
+    #[must_use]
+    pub const fn is_to_nobody(&self) -> bool {
+        self.to.is_empty()
+    }
 }
 
 /// An escalation step: additional channels to notify if an incident remains unacknowledged.

@@ -7,22 +7,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use serde_json::json;
-use vigilmon_model::id::{ChannelId, ProjectId, RouteId};
+use vigilmon_model::id::{ChannelId, RouteId};
 use vigilmon_model::matcher::Matcher;
 use vigilmon_model::monitor::{Kind, Monitor, MonitorSpec, Severity};
 use vigilmon_model::time::Time;
 
 use crate::heartbeat::Heartbeat;
 use crate::incident::{Incident, Scope};
-use crate::incoming::{Alert, Request};
+use crate::incoming::Alert;
 use crate::notify::channel::{Route, event};
+use crate::notify::exclusion::{excluding_route, is_omitted};
 use crate::notify::matching::{
     MatchInput, MatchSubject, Mismatch, SelectionRule, includes_event, joined, mismatches,
-    select_channels,
+    select_channels, silenced,
 };
 use crate::notify::routing::Routing;
-use crate::notify::{steps, warnings};
+use crate::notify::{steps, system, warnings};
 
 /// The routing of a monitor's incidents of one scope, or of one type of warning.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -35,6 +35,8 @@ pub struct Explanation {
     pub selected: Vec<SelectedChannel>,
     /// The routes that do not match, sorted by name.
     pub passed: Vec<UnmatchedRoute>,
+    /// What happens if no channel is selected for the opening, if that needs an explanation.
+    pub note: Option<String>,
 }
 
 impl Explanation {
@@ -150,6 +152,7 @@ pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation
                     events: Vec::new(),
                     ..notified
                 });
+                explanation.note = None;
             }
         }
         explanation
@@ -176,16 +179,28 @@ pub fn explain_heartbeat(heartbeat: &Heartbeat, routing: &Routing) -> Vec<Explan
 
 /// The alert that a sender's `labels` would open, and its routing.
 #[must_use]
-pub fn explain_alert(labels: &BTreeMap<String, String>, routing: &Routing) -> (Alert, Explanation) {
-    let body = json!({ "alerts": [{ "labels": labels }] });
-    let request = Request::parse(&body, ProjectId::DEFAULT, Time::EPOCH);
-    let alert = request.and_then(|mut it| it.alerts.pop());
-    let alert = alert.expect("the request has one alert");
-    let explanation = of_case(
-        &MatchInput::alert(&alert.details.labels, alert.severity),
-        &[],
-        routing,
-    );
+pub fn explain_alert(
+    labels: &BTreeMap<String, String>,
+    routing: &Routing,
+    now: Time,
+) -> (Alert, Explanation) {
+    let alert = Alert::with_labels(labels);
+    let case = MatchInput::alert(&alert.details.labels, alert.severity);
+    let mut explanation = of_case(&case, &[], routing);
+    if is_omitted(&case, routing) {
+        let recipients = system::expected_recipients(Severity::Critical, routing);
+        let channels = recipients.iter().filter_map(|id| routing.channels.get(id));
+        let names = BTreeSet::from_iter(channels.map(|it| it.name.as_str()));
+        let names = match names.is_empty() {
+            true => "no channel".to_owned(),
+            false => Vec::from_iter(names).join(", "),
+        };
+        let delay = silenced(&case, None, routing, now).map_or("", |_| " after its silence");
+        explanation.note = Some(format!(
+            "a system incident would report this alert{delay} to {names} (once for each kind of \
+             alert, and at most every ten minutes)"
+        ));
+    }
     (alert, explanation)
 }
 
@@ -224,6 +239,8 @@ fn of_case(case: &MatchInput<'_>, notify: &[ChannelId], routing: &Routing) -> Ex
         warning: case.warning,
         passed: unmatched.collect(),
         selected: notified,
+        note: excluding_route(case, notify, routing)
+            .map(|route| format!("route {} notifies nobody", route.name)),
     }
 }
 

@@ -14,7 +14,7 @@ use crate::notify::channel::{Channel, ChannelKind, Route, event};
 use crate::notify::matching::{MatchInput, SelectionRule, includes_event, select_channels};
 use crate::notify::routing::Routing;
 use crate::notify::routing_cache::RoutingCache;
-use crate::notify::unrouted::{Watched, is_routed};
+use crate::notify::unrouted::{Watched, is_excluded, is_routed};
 use crate::notify::warnings::{expiry_event, outage_routes};
 use crate::rotation::Overrides;
 
@@ -55,7 +55,7 @@ impl Gaps {
         routing: &Routing,
     ) -> Self {
         let mut gaps = Self {
-            has_routes: !routing.routes.is_empty(),
+            has_routes: !routing.has_default_routing(),
             ..Self::default()
         };
         if routing.channels.is_empty() {
@@ -64,6 +64,10 @@ impl Gaps {
         let cache = &mut RoutingCache::of(routing);
         for it in monitors.filter(|it| !it.paused && it.spec.severity >= least_severity) {
             let (monitor, spec) = (&Watched::from(it), &it.spec);
+            let has_warnings = spec.has_degraded_warnings || spec.has_expiry_warnings;
+            if !has_warnings || is_excluded(monitor, cache) {
+                continue;
+            }
             if spec.has_degraded_warnings && !is_warned(monitor, event::DEGRADED, cache) {
                 gaps.slow.insert(spec.name.clone());
             }
@@ -147,7 +151,7 @@ fn unused_channels<'a>(
     overrides: &BTreeMap<ChannelId, Overrides>,
     now: Time,
 ) -> BTreeSet<Name> {
-    if routing.routes.is_empty() {
+    if routing.has_default_routing() {
         return BTreeSet::new();
     }
     let mut used: BTreeSet<ChannelId> = assigned.copied().collect();
@@ -193,7 +197,9 @@ pub fn shares_system_incidents<'a>(
         return false;
     }
     let route_divides = |route: &Route| {
-        selects_monitors(route) && defaults.iter().any(|it| !routing.selects(route, *it))
+        selects_monitors(route)
+            && !route.is_to_nobody()
+            && defaults.iter().any(|it| !routing.selects(route, *it))
     };
     let list_divides = |list: &[ChannelId]| {
         let notified = routing.expand(list);

@@ -116,7 +116,7 @@ impl LabelMatchers {
         let remedy = if other.operator == Operator::Equal {
             let either = Matcher {
                 operator: Operator::Regex,
-                ..Matcher::equal(&one.key, LabelPattern::either(&one.value, &other.value))
+                ..Matcher::equal(&one.key, LabelPattern::any_of([&*one.value, &other.value]))
             };
             format!("to match either value, use `{}`", shown(&either))
         } else {
@@ -164,6 +164,30 @@ impl LabelMatchers {
         let others = self.iter().filter(|it| it.operator != Operator::Equal);
         others.map(Matcher::to_string).collect()
     }
+}
+
+/// The message and remedy if a matcher is like `env!=dev,test` or `env!=dev|test`, which excludes neither value.
+#[must_use]
+pub fn mistaken_list(matcher: &Matcher) -> Option<(String, String)> {
+    let negated = |value| {
+        let matcher = Matcher {
+            operator: Operator::NotRegex,
+            ..Matcher::equal(&matcher.key, value)
+        };
+        excerpt(&matcher.to_string())
+    };
+    (matcher.operator == Operator::NotEqual && matcher.value.contains([',', '|'])).then(|| {
+        let values = matcher.value.split([',', '|']).map(str::trim);
+        let several = negated(LabelPattern::any_of(values.filter(|it| !it.is_empty())));
+        let one = negated(LabelPattern::any_of([&*matcher.value]));
+        (
+            format!(
+                "`{}` compares with one value",
+                excerpt(&matcher.to_string())
+            ),
+            format!("use `{several}` for several, or `{one}` for exactly that value"),
+        )
+    })
 }
 
 /// The normalized matchers of both fields. An empty text only marks the list as specified.

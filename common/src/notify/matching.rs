@@ -8,8 +8,8 @@
 //!   incidents, and an empty event list excludes system incidents. Warnings count as global.
 //! - System incidents use the routes that list `system` and have no label matcher. If none matches, the
 //!   [default channels](Routing::default_channels) are notified.
-//! - A monitor's `notify` adds channels for global events. If it is empty and the project has no
-//!   routes, the default channels receive them.
+//! - A monitor's `notify` adds channels for global events. If it is empty and no route has a
+//!   channel, the default channels receive them, unless a route [excludes](super::exclusion) them.
 //! - A rotation stands for its channels that are on duty.
 //! - A call channel is selected only for critical incidents, and PagerDuty and Jira not for warnings.
 
@@ -24,6 +24,7 @@ use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, NotifiedChannel, Scope, Subject};
 use crate::notify::channel::{Route, event};
+use crate::notify::exclusion::excluding_route;
 use crate::notify::routing::Routing;
 use crate::silence::Silence;
 
@@ -324,8 +325,10 @@ pub fn select_channels<'a>(
             }
         }
         MatchSubject::Monitor { .. } if case.scope != Scope::Global => {}
-        MatchSubject::Monitor { .. } if routing.routes.is_empty() && notify.is_empty() => {
-            selections.extend(everybody());
+        MatchSubject::Monitor { .. } if routing.has_default_routing() && notify.is_empty() => {
+            if excluding_route(case, notify, routing).is_none() {
+                selections.extend(everybody());
+            }
         }
         MatchSubject::Monitor { .. } => {
             let own = routing.expand(notify).into_iter();
@@ -363,7 +366,7 @@ pub fn steps<'a>(
     selections.into_iter()
 }
 
-fn matching_routes<'a>(
+pub(super) fn matching_routes<'a>(
     case: &MatchInput<'_>,
     routing: &'a Routing,
 ) -> impl Iterator<Item = &'a Route> {

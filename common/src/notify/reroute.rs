@@ -260,8 +260,8 @@ fn is_default_routed(incident: &Incident, notify: &[ChannelId], routing: &Routin
 }
 
 /// Whether no channel that can deliver was notified, of the incident or of the ancestor that holds it, or
-/// sent a copy. After an acknowledgment, any
-/// notified channel counts, and so does a held notification that it canceled.
+/// sent a copy. After an acknowledgment, any notified channel counts, and so does a held notification that
+/// it canceled.
 pub(super) fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
     let scheduled = &incident.scheduled;
     let listed = incident.notified.iter().map(|it| it.channel);

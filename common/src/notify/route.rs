@@ -5,15 +5,18 @@ use std::time::Duration;
 
 use vigilmon_model::duration;
 use vigilmon_model::id::{ChannelId, ProjectId, RouteId};
+use vigilmon_model::matcher::Matcher;
 use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::Name;
 use vigilmon_model::problem::{InvalidKeyword, Problems};
 use vigilmon_model::time::Time;
 
 use super::channel::{Route, Step, event};
-use super::label_matchers::LabelMatchers;
+use super::exclusion::NOBODY;
+use super::label_matchers::{LabelMatchers, mistaken_list};
 use super::{reminders, steps};
 use crate::incident::Scope;
+use crate::incoming::LABEL;
 
 /// An unvalidated route.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -31,7 +34,7 @@ pub struct RouteDraft {
     pub events: Vec<String>,
     /// Empty means `global`.
     pub scopes: Vec<String>,
-    /// Channels by name or id; at least one.
+    /// Channels by name or id; at least one, or only [`NOBODY`].
     pub to: Vec<String>,
     /// The escalation steps, in order of increasing delay.
     pub then: Vec<StepDraft>,
@@ -114,7 +117,18 @@ impl RouteDraft {
                 "specify a channel",
             );
         }
-        let to = channels("to", &self.to, names, &mut problems);
+        let is_nobody = |word: &String| {
+            word.trim().eq_ignore_ascii_case(NOBODY)
+                && names
+                    .channel(word)
+                    .or_else(|| names.channel(NOBODY))
+                    .is_none()
+        };
+        let (nobody, listed): (Vec<_>, Vec<_>) = self.to.iter().cloned().partition(is_nobody);
+        if !nobody.is_empty() {
+            self.check_exclusion(&listed, &labels, &mut problems);
+        }
+        let to = channels("to", &listed, names, &mut problems);
         let then = self.steps(&to, names, &mut problems);
         let Ok(name) = name else { return Err(problems) };
         problems.or(Route {
@@ -132,6 +146,56 @@ impl RouteDraft {
             version: 0,
             project: ProjectId::DEFAULT,
         })
+    }
+
+    /// Validates a route to nobody, which also lists the `channels`.
+    fn check_exclusion(
+        &self,
+        channels: &[String],
+        labels: &LabelMatchers,
+        problems: &mut Problems,
+    ) {
+        for (field, is_set, setting) in [
+            ("to", !channels.is_empty(), "channels"),
+            ("then", !self.then.is_empty(), "escalation steps"),
+            (
+                "remind",
+                self.remind.is_some_and(|it| !it.is_zero()),
+                "reminders",
+            ),
+            ("event", !self.events.is_empty(), "events"),
+        ] {
+            if is_set {
+                let message = format!("a route to `{NOBODY}` cannot have {setting}");
+                problems.add(field, message, "remove them, or use a separate route");
+            }
+        }
+        let unlabeled = BTreeMap::from([(LABEL.0.to_owned(), LABEL.1.to_owned())]);
+        let are_labels_valid = !problems.as_slice().iter().any(|it| it.field == "labels");
+        if self.monitors.is_empty() && are_labels_valid && labels.hold_for(&unlabeled) {
+            let message = format!("this route to `{NOBODY}` would also hide alerts without labels");
+            let remedy =
+                "require a label such as env=staging (not `incoming`), or list the monitors";
+            problems.add("labels", message, remedy);
+        }
+    }
+
+    /// Rejects each `!=` matcher that looks like a list, unless the `stored` route has it. Files may have
+    /// such matchers, so [`Self::check`] accepts them.
+    pub fn check_new_matchers(&self, stored: Option<&Route>, problems: &mut Problems) {
+        let parsed = self
+            .matchers
+            .iter()
+            .flat_map(|it| Matcher::parse_list(it))
+            .flatten();
+        for matcher in parsed {
+            let mut known = stored.iter().flat_map(|it| it.labels.iter());
+            if !known.any(|it| *it == matcher)
+                && let Some((message, remedy)) = mistaken_list(&matcher)
+            {
+                problems.add("labels", message, remedy);
+            }
+        }
     }
 
     fn steps(

@@ -39,6 +39,12 @@ pub struct Routing {
 }
 
 impl Routing {
+    /// Whether default routing applies. A route to nobody does not disable it.
+    #[must_use]
+    pub fn has_default_routing(&self) -> bool {
+        self.routes.values().all(Route::is_to_nobody)
+    }
+
     /// The channels that a rule for all channels selects. Use this wherever no route or list names
     /// the recipients, because the others must not receive alerts about arbitrary monitors.
     /// Rotations and their members who are off duty are omitted.

@@ -11,12 +11,12 @@
 use std::collections::BTreeSet;
 
 use vigilmon_model::id::ChannelId;
-use vigilmon_model::monitor::CompactSpec;
+use vigilmon_model::monitor::{CompactSpec, Severity};
 use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, IncidentStatus};
 use crate::notify::body::Body;
-use crate::notify::matching::MatchInput;
+use crate::notify::matching::{MatchInput, select_channels};
 use crate::notify::outbox::{OutboxEntry, Purpose};
 use crate::notify::routing::Routing;
 use crate::notify::{audience, plan, reroute, steps};
@@ -48,6 +48,17 @@ pub fn recipients(
     let all = routing.default_recipients(&case);
     all.filter(|it| !routing.is_own_failure(incident, *it))
         .collect()
+}
+
+/// The [`recipients`] of a future incident that has no audience, and is not about a channel.
+pub(super) fn expected_recipients(severity: Severity, routing: &Routing) -> BTreeSet<ChannelId> {
+    let case = MatchInput::system(severity);
+    let selections = select_channels(&case, &[], routing).into_iter();
+    let mut selected = BTreeSet::from_iter(selections.map(|(channel, _)| channel));
+    if !selected.iter().any(|it| is_reachable(*it, &case, routing)) {
+        selected.extend(routing.default_recipients(&case));
+    }
+    selected
 }
 
 /// Whether an unacknowledged incident has no reachable channel that was notified or is about to be.

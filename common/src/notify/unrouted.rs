@@ -7,6 +7,9 @@
 //! fallback is enabled and does not skip the incident. Regional incidents are opt-in, so they are
 //! ignored.
 //!
+//! An excluded monitor is still reported by the change that excludes it, and on its own page. That is
+//! the only sign of a wrong label or a removed route.
+//!
 //! This uses the same [`matching`] as real notifications.
 //!
 //! [`matching`]: crate::notify::matching
@@ -21,6 +24,7 @@ use vigilmon_model::shell::shell_word;
 
 use crate::heartbeat::Heartbeat;
 use crate::notify::channel::event;
+use crate::notify::exclusion::{NOBODY, excluding_route};
 use crate::notify::matching::{MatchInput, includes_event, select_channels};
 use crate::notify::routing::Routing;
 use crate::notify::routing_cache::RoutingCache;
@@ -110,12 +114,14 @@ pub fn unrouted<'a>(watched: impl IntoIterator<Item = Watched<'a>>, routing: &Ro
 }
 
 /// The unrouted monitors and heartbeats that should alert, most severe first, and those with the
-/// severity `info`, which users may leave unrouted on purpose.
+/// severity `info`, which users may leave unrouted on purpose. It omits those that a route excludes.
 pub fn by_severity<'a>(
     watched: impl IntoIterator<Item = Watched<'a>>,
     routing: &Routing,
 ) -> (Unrouted, Unrouted) {
     let mut found: Vec<_> = find_unrouted(watched, routing).into_values().collect();
+    let mut cache = RoutingCache::of(routing);
+    found.retain(|it| !is_excluded(it, &mut cache));
     found.sort_by_key(|it| (Reverse(it.severity), it.name));
     let (urgent, info) = found.split_at(found.partition_point(|it| it.severity > Severity::Info));
     (with_remedy(urgent, routing), with_remedy(info, routing))
@@ -157,7 +163,7 @@ fn with_remedy(found: &[Watched<'_>], routing: &Routing) -> Unrouted {
         }
         Some(_) if channels.all(|channel| channel.disabled.is_some()) => ALL_DISABLED.to_owned(),
         // A first route or `notify` entry would take the outages away from the default channels.
-        Some(first) if would_call(first, routing) && routing.routes.is_empty() => {
+        Some(first) if would_call(first, routing) && routing.has_default_routing() => {
             "call channels receive only critical alerts, so add another channel, and include it in \
              existing `notify` lists"
                 .to_owned()
@@ -168,7 +174,7 @@ fn with_remedy(found: &[Watched<'_>], routing: &Routing) -> Unrouted {
             assign_channel_command(first)
         ),
         // The first route would turn off default routing for all other monitors.
-        Some(first) if routing.routes.is_empty() => {
+        Some(first) if routing.has_default_routing() => {
             format!(
                 "assign an enabled channel with {}",
                 assign_channel_command(first)
@@ -219,8 +225,16 @@ pub(super) fn is_routed(monitor: &Watched<'_>, cache: &mut RoutingCache<'_>) -> 
     })
 }
 
+/// Whether a route to nobody excludes the outages of a monitor.
+pub(super) fn is_excluded(monitor: &Watched<'_>, cache: &mut RoutingCache<'_>) -> bool {
+    let case = MatchInput::outage(monitor.name, monitor.labels, monitor.severity);
+    cache.get(monitor, NOBODY, |routing| {
+        excluding_route(&case, monitor.notify, routing).is_some()
+    })
+}
+
 /// Whether the opening of an incident reaches a channel, immediately or through an escalation step.
-pub(crate) fn has_recipient(
+pub(super) fn has_recipient(
     case: &MatchInput<'_>,
     notify: &[ChannelId],
     routing: &Routing,

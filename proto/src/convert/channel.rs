@@ -5,6 +5,7 @@ use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, StoredValue};
 use vigilmon_common::notify::discord::DISCORD;
+use vigilmon_common::notify::exclusion::NOBODY;
 use vigilmon_common::notify::service::{Service, URL};
 use vigilmon_common::notify::slack::SLACK;
 use vigilmon_common::problem::Problems;
@@ -257,7 +258,10 @@ pub fn route_to_wire(
             .iter()
             .map(|one| v1::Scope::from(*one).into())
             .collect(),
-        to: names_of(&route.to, channel_name),
+        to: match route.is_to_nobody() {
+            true => vec![NOBODY.to_owned()],
+            false => names_of(&route.to, channel_name),
+        },
         create_time: Some(timestamp(route.created_at)),
         remind: route.remind.map(duration),
         missing_monitors: Vec::new(),

@@ -44,6 +44,7 @@ pub fn explanation_to_wire(explanation: &Explanation, routing: &Routing) -> v1::
             .map(|p| skipped_route_to_wire(p, routing))
             .collect(),
         event: explanation.warning.unwrap_or_default().to_owned(),
+        note: explanation.note.clone().unwrap_or_default(),
     }
 }
 

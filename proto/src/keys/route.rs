@@ -17,7 +17,7 @@ pub static ROUTE: Table<v1::Route> = Table {
     keys: &[
         name(),
         key("match", Map(&MATCH), "Conditions that must all match"),
-        key("to", Names(route!(to)), "Channels to notify").required()
+        key("to", Names(route!(to)), "Channels to notify, or `nobody` to exclude what the route matches").required()
             .flag("--to <CHANNEL>"),
         key("then", Steps(route!(then)), "Escalation steps for an incident that nobody acknowledges")
             .flag_with_help("--then <5m=CHANNEL>",

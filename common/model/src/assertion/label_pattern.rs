@@ -86,12 +86,12 @@ impl LabelPattern {
         Ok(Self { pattern, required })
     }
 
-    /// The expression that matches either of two literal values.
+    /// The expression that matches each of these literal values.
     #[must_use]
-    pub fn either(one: &str, other: &str) -> String {
+    pub fn any_of<'a>(values: impl IntoIterator<Item = &'a str>) -> String {
         // A hyphen has a meaning only in a character class.
         let escape = |text| regex_syntax::escape(text).replace("\\-", "-");
-        format!("{}|{}", escape(one), escape(other))
+        Vec::from_iter(values.into_iter().map(escape)).join("|")
     }
 
     #[must_use]

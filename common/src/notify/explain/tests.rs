@@ -230,6 +230,7 @@ fn an_ancestors_escalation_holds_only_escalation_steps() {
     };
     let step = Some(Duration::from_secs(60));
     let explanation = Explanation {
+        note: None,
         scope: Scope::Global,
         severity: Severity::Critical,
         warning: None,

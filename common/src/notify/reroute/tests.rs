@@ -12,7 +12,7 @@ use crate::notify::channel::Route;
 use crate::notify::outbox::OutboxEntryState;
 use crate::notify::silenced::decide;
 use crate::notify::testkit::{
-    START, add_rotation, channel_id, incident, overrides, route, routing, step, then,
+    START, add_rotation, channel_id, incident, matchers, overrides, route, routing, step, then,
 };
 use crate::rotation::Overrides;
 use crate::silence::Silence;
@@ -432,5 +432,25 @@ fn only_a_later_acknowledgment_cancels_a_held_relapse() {
         }
         outage.until(40);
         assert_eq!(outage.sent(1).contains(&("updated", 30)), is_sent);
+    }
+}
+
+#[test]
+fn an_alert_that_gains_a_label_pages_its_team_once_and_resolves_for_both() {
+    let of = |n, labels| Route {
+        labels: matchers(labels),
+        ..route(n, &[n])
+    };
+    let mut outage = Outage::open(vec![of(1, "owner!=shop"), of(2, "owner=shop")]);
+    let Subject::Monitor(details) = &mut outage.incident.subject else {
+        panic!("expected the incident of a monitor");
+    };
+    details.labels.insert("owner".to_owned(), "shop".to_owned());
+    assert_eq!([outage.reroute(), outage.reroute()], [1, 0]);
+    outage.transition(Resolved);
+    for channel in [1, 2].map(channel_id) {
+        let own = outage.entries.iter().filter(|it| it.channel == channel);
+        let events = Vec::from_iter(own.map(|it| it.event.as_str()));
+        assert_eq!(events, [OPENED, "incident.resolved"]);
     }
 }

@@ -14,7 +14,7 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::{MonitorDraft, MonitorSpec, MovedSecrets};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::Channel;
-use vigilmon_common::notify::gaps::filtered_webhooks_warning;
+use vigilmon_common::notify::label_matchers::mistaken_list;
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::objective::{Objective, Relabeling};
 use vigilmon_common::plural::pluralize;
@@ -345,13 +345,16 @@ fn plan_steps(
         }
     }
     if !plan.routes.is_empty() {
-        let after = current.with(plan);
+        let routing = current.with(plan).routing();
         let route_steps = steps
             .iter_mut()
             .filter(|it| it.object == Object::Route.as_str());
         for (step, save) in route_steps.zip(&plan.routes) {
-            if let Some(warning) = filtered_webhooks_warning(&save.after, &after.channels) {
+            for warning in super::warnings::route_warnings(ctx, &save.after, &routing) {
                 add_warning(&mut step.advice, &warning);
+            }
+            for (message, remedy) in save.after.labels.iter().filter_map(mistaken_list) {
+                add_warning(&mut step.advice, &format!("{message}; {remedy}"));
             }
         }
     }

@@ -6,7 +6,7 @@ use vigilmon_common::id::RouteId;
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::explain::{self, Explanation};
-use vigilmon_common::notify::gaps::{Gaps, filtered_webhooks_warning};
+use vigilmon_common::notify::gaps::Gaps;
 use vigilmon_common::notify::hold::Reason;
 use vigilmon_common::notify::matching::{MatchInput, silence_matches, silenced};
 use vigilmon_common::notify::route::RouteDraft;
@@ -18,7 +18,7 @@ use vigilmon_proto::convert::route::{draft_from_wire, explanation_to_wire, updat
 use vigilmon_proto::v1;
 
 use super::holds::Holds;
-use super::warnings::{new_gaps, unrouted_since};
+use super::warnings::{new_gaps, route_warnings, unrouted_since};
 use super::{
     Editor, Object, Result, Viewer, dependency, error, etag, names, page, silence, subjects,
 };
@@ -146,11 +146,9 @@ fn explain_alert(
     labels: &BTreeMap<String, String>,
     routing: &Routing,
 ) -> v1::ExplainResponse {
-    let (alert, explanation) = explain::explain_alert(labels, routing);
-    let (case, now) = (
-        MatchInput::alert(&alert.details.labels, alert.severity),
-        ctx.now(),
-    );
+    let now = ctx.now();
+    let (alert, explanation) = explain::explain_alert(labels, routing, now);
+    let case = MatchInput::alert(&alert.details.labels, alert.severity);
     let mut wire = explanation_to_wire(&explanation, routing);
     for (wire, notified) in wire.heard.iter_mut().zip(&explanation.selected) {
         let active = silenced(&case, Some(notified.channel), routing, now);
@@ -209,7 +207,7 @@ async fn save(ctx: &Editor, draft: RouteDraft, replaces: Option<Replaces>) -> Re
     let saved = ctx.save_route(draft, replaces).await?;
     let after = ctx.configuration();
     let mut warnings = new_gaps(&before, &after, ctx.now());
-    warnings.extend(filtered_webhooks_warning(&saved, &after.channels));
+    warnings.extend(route_warnings(ctx, &saved, &after.routing()));
     warnings.extend(subjects::with(ctx, |it| it.route_warning(&saved)));
     Ok(v1::Route {
         unheard: unrouted_since(ctx, &before),
@@ -242,6 +240,7 @@ fn draft(ctx: &Viewer, wire: v1::Route, stored: Option<&Route>) -> Result<RouteD
         stored: stored.map_or(&[], |it| &it.monitors),
         labels: stored.map(|it| it.labels.equalities()).unwrap_or_default(),
     };
+    draft.check_new_matchers(stored, &mut problems);
     error::combine_problems(problems, draft.check(&names))?;
     Ok(draft)
 }

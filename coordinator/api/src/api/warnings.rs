@@ -1,6 +1,10 @@
 //! Warnings in the response to a change.
 
 use vigilmon_common::name::Name;
+use vigilmon_common::notify::channel::Route;
+use vigilmon_common::notify::exclusion::omitted_alerts_warning;
+use vigilmon_common::notify::gaps::filtered_webhooks_warning;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unrouted::{Watched, silenced};
 use vigilmon_common::text::abbreviated;
 use vigilmon_common::time::Time;
@@ -31,6 +35,14 @@ pub(super) fn new_gaps(before: &Configuration, after: &Configuration, now: Time)
     // These are not shown permanently, because a small team may overlap on purpose.
     warnings.extend(with_remedies(after.added_shift_problems(before, now)));
     warnings
+}
+
+/// The warnings about a saved route. `routing` includes it.
+pub(super) fn route_warnings(ctx: &Viewer, route: &Route, routing: &Routing) -> Vec<String> {
+    let has_alerts = ctx.has_incoming_key();
+    let omitted = has_alerts.then(|| omitted_alerts_warning(route, routing));
+    let filtered = filtered_webhooks_warning(route, &routing.channels);
+    filtered.into_iter().chain(omitted.flatten()).collect()
 }
 
 /// Joins each problem and its remedy into one warning.

@@ -244,7 +244,8 @@ impl Configuration {
     }
 
     /// A routing with only the channels and routes.
-    fn routing(&self) -> Routing {
+    #[must_use]
+    pub fn routing(&self) -> Routing {
         Routing {
             channels: self.channels.clone(),
             report_only: only_channels(&self.reports),

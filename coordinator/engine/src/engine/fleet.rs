@@ -231,6 +231,8 @@ impl Fleet {
                 }
                 _ = review.tick(), if is_running => {
                     agents::log_rejection(self.review_never_pinged().await)?;
+                    // The replacement of an incident may have become due.
+                    losses.mark_changed();
                 }
                 _ = tick.tick(), if is_running => {
                     // Later commands cannot starve the tick. The queued ones precede it, or it would

@@ -28,6 +28,11 @@ impl Reroutes {
         self.pending.insert(id);
     }
 
+    /// Whether nothing has been taken since the start.
+    pub(super) const fn is_first(&self) -> bool {
+        self.seen.is_none()
+    }
+
     /// Removes and returns what is pending. That includes all of `open` if any routing has changed.
     pub(super) fn take(
         &mut self,

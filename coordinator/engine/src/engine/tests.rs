@@ -34,6 +34,7 @@ mod restoration;
 mod rotations;
 mod simulation;
 mod subscribers;
+mod unrouted_alerts;
 mod uptime;
 
 const REGIONS: [&str; 3] = ["ap-east", "eu-west", "us-east"];

@@ -117,7 +117,7 @@ async fn a_route_refers_to_channels_by_name() {
         }),
         ..Default::default()
     };
-    let rejected = routes.create_route(route("nobody")).await.unwrap_err();
+    let rejected = routes.create_route(route("missing")).await.unwrap_err();
     assert_eq!(rejected.code(), Code::FailedPrecondition, "{rejected}");
     let created = routes
         .create_route(route("mail"))

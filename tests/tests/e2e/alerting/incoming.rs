@@ -15,6 +15,8 @@ use vigilmon_tests::{background, wait};
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 
+mod routing;
+
 const MANUAL: &str = "alerting/incoming-alerts.md";
 const START: &str = "2020-01-01T00:00:00Z";
 

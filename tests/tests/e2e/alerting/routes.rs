@@ -225,7 +225,7 @@ fn an_explanation_lists_notified_channels_and_why_other_routes_do_not_match() {
     );
     let text = fixture.cli.ok(&["route", "explain", "site"]);
     assert!(
-        text.contains("default: all channels (no routes or notify setting)"),
+        text.contains("default routing (no route to a channel, no notify setting)"),
         "{text}"
     );
 

@@ -184,6 +184,28 @@ fn newly_unevaluated_monitors_open_a_further_incident() {
 }
 
 #[test]
+fn an_excluded_monitor_is_not_reported_until_its_route_is_removed() {
+    let Some(mut scenario) = Scenario::start(1) else {
+        return;
+    };
+    scenario.add("test", &format!("{FREQUENT} --label env=staging"));
+    scenario.add_passing("shop");
+    let exclude = "route add staging --label env=staging --to nobody";
+    ok(&scenario.regions.cli, exclude);
+    scenario.regions.resolvers[0].start_again(&[]);
+    let opened = scenario.wait_for_system_incident(UNEVALUATED, &["shop"]);
+    assert_eq!(
+        opened.body["data"]["system"]["affected"],
+        serde_json::json!(["shop"])
+    );
+    ok(&scenario.regions.cli, "route remove staging");
+    let is_report = |it: &Delivery| it.body["data"]["system"]["affected"][0] == "test";
+    scenario
+        .receiver
+        .wait_for(HOOK, "the report", NOTIFICATION_TIMEOUT, is_report);
+}
+
+#[test]
 fn monitors_whose_lookups_are_refused_are_reported_to_their_channels_but_not_as_down() {
     let Some(mut scenario) = Scenario::start(1) else {
         return;

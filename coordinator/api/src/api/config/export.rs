@@ -117,9 +117,9 @@ impl Export<'_> {
             };
             let wire = route_to_wire(&route, self.project, &|id| self.channel_name(id));
             parts.part_for(&wire).routes.push(wire);
-            exported += 1;
+            exported += usize::from(!route.is_to_nobody());
         }
-        if exported == 0 && !routes.is_empty() {
+        if exported == 0 && routes.iter().any(|it| !it.is_to_nobody()) {
             parts
                 .omit("all routes: a coordinator without routes notifies every channel".to_owned());
         }

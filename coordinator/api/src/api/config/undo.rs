@@ -333,6 +333,11 @@ impl Reversal {
                 "{object} would lose all its monitors (restore them first)"
             ));
         }
+        if missing.is_nobody_a_channel {
+            self.obstacles.push(format!(
+                "{object} would notify channel nobody (rename that channel first)"
+            ));
+        }
         self.note_dropped(ctx, object, missing);
     }
 

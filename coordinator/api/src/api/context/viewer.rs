@@ -77,6 +77,11 @@ impl Viewer {
         }
     }
 
+    /// Whether the project can receive incoming alerts.
+    pub(in crate::api) fn has_incoming_key(&self) -> bool {
+        self.engine().incoming_key().is_some()
+    }
+
     pub fn channel_name(&self, id: ChannelId) -> Option<Name> {
         Some(self.directory().channels().get(&id)?.name.clone())
     }

@@ -319,7 +319,7 @@ pub(super) fn system_route(routing: &Routing, directory: &Directory) -> Option<F
         let text = "no channel receives system warnings, such as about an expiring certificate";
         return warn(
             text,
-            match routing.routes.is_empty() {
+            match routing.has_default_routing() {
                 true => "add a channel that is not a call channel",
                 false => ROUTE_WARNINGS,
             },
@@ -339,8 +339,8 @@ pub(super) fn system_route(routing: &Routing, directory: &Directory) -> Option<F
     let mut remedy =
         "read \"Routing system incidents\" in the manual before you add a `system` route"
             .to_owned();
-    if routing.routes.is_empty() {
-        remedy += ", because the first route disables default routing";
+    if routing.has_default_routing() {
+        remedy += ", because the first route to a channel disables default routing";
     }
     Some(finding(
         "routes",

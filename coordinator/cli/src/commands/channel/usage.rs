@@ -2,6 +2,7 @@
 
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::notify::channel::event;
+use vigilmon_common::notify::exclusion::NOBODY;
 use vigilmon_common::shell::shell_word;
 use vigilmon_proto::v1;
 
@@ -56,7 +57,9 @@ async fn overrides_to(
 
 /// The objects that refer to a channel.
 struct Uses {
+    /// Whether any route has a channel.
     has_routes: bool,
+    has_exclusions: bool,
     /// Whether no system incident is left for the default channels.
     routes_system_incidents: bool,
     routes: Vec<String>,
@@ -85,8 +88,13 @@ impl Uses {
             })
         });
         let fallback_for = channels.iter().filter(|one| is_it(&one.fallback));
+        let is_to_nobody = |route: &&v1::Route| {
+            route.to == [NOBODY] && channels.iter().all(|it| it.name != NOBODY)
+        };
+        let exclusions = routes.iter().filter(is_to_nobody).count();
         Self {
-            has_routes: !routes.is_empty(),
+            has_routes: routes.len() > exclusions,
+            has_exclusions: exclusions > 0,
             routes_system_incidents: match_all_system_incidents(routes),
             routes: routes.iter().filter_map(|it| by_route(it, is_it)).collect(),
             monitors: monitors.map(|one| one.name.clone()).collect(),
@@ -119,9 +127,13 @@ impl Uses {
             None => channel.name.as_str(),
         };
         if !self.has_routes && !is_report_only && self.rotations.is_empty() {
+            let (cause, exception) = match self.has_exclusions {
+                true => ("no route has a channel yet", " or a route to nobody"),
+                false => ("no routes exist yet", ""),
+            };
             clauses.push(format!(
-                "no routes exist yet, so {recipient} is notified of system incidents, and of every \
-                 outage unless the monitor has its own --notify list"
+                "{cause}, so {recipient} is notified of system incidents, and of every \
+                 outage unless the monitor has its own --notify list{exception}"
             ));
         }
         for (noun, names) in self.senders() {

@@ -82,7 +82,9 @@ fn lines(response: &v1::ExplainResponse) -> Vec<String> {
             "" => format!("{scope} incidents of {} ({severity})", response.monitor),
             event => format!("{event} events of {} ({severity})", response.monitor),
         });
-        if one.heard.is_empty() {
+        if !one.note.is_empty() {
+            lines.push(format!("  {}", one.note));
+        } else if one.heard.is_empty() {
             lines.push("  no channel is notified".to_owned());
             if !one.event.is_empty() {
                 lines.push("  call, PagerDuty and Jira channels receive no warnings".to_owned());
@@ -142,7 +144,9 @@ fn picker(by: &v1::PickedBy) -> Option<String> {
         Picker::Route(route) => format!("route {route}"),
         Picker::Step(step) => format!("route {}, step {}", step.route, step.number),
         Picker::Notify(()) => "the monitor's notify setting".to_owned(),
-        Picker::DefaultRule(()) => "default: all channels (no routes or notify setting)".to_owned(),
+        Picker::DefaultRule(()) => {
+            "default routing (no route to a channel, no notify setting)".to_owned()
+        }
         Picker::Rotation(rotation) => format!("on call for {rotation}"),
     };
     Some(text)
@@ -177,6 +181,7 @@ fn to_json(response: &v1::ExplainResponse) -> Value {
             "scope": scope_word(one.scope),
             "severity": format::severity(one.severity),
             "event": format::text(&one.event),
+            "note": format::text(&one.note),
             "heard": one.heard.iter().map(notified).collect::<Value>(),
             "passed": one.passed.iter().map(unmatched).collect::<Value>(),
         })

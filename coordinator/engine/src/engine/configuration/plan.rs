@@ -12,6 +12,7 @@ use vigilmon_common::id::{ChannelId, MonitorId, RouteId, SilenceId, StatusPageId
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::{Name, Region, composed};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallback};
+use vigilmon_common::notify::exclusion;
 use vigilmon_common::notify::route::{RouteDraft, RouteNames};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
@@ -295,6 +296,9 @@ impl<'a> Planner<'a> {
                 self.report_duplicate(&path, name.as_str());
                 continue;
             }
+            let routes = self.input.current.routes.values();
+            let reserved = exclusion::name_problem(name.as_str(), routes);
+            self.problems.extend_with_prefix(&path, reserved);
             let restored = match self.restored(ObjectKind::Channel, name.as_str()) {
                 Some(Version::Channel(it)) => Some(&it.channel),
                 _ => None,

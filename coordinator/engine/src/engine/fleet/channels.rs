@@ -5,6 +5,7 @@ use vigilmon_common::identity::resent_warning_id;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::body::ShiftPart;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
+use vigilmon_common::notify::exclusion;
 use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose, Recipients};
 use vigilmon_common::notify::plan::channel_test_entry;
 use vigilmon_common::references::restore::RemovedReferences;
@@ -123,8 +124,7 @@ impl ProjectFleet<'_> {
         let saved = self
             .save_channel(by, "channel.update", channel, &options)
             .await?;
-        // A rotation delivers nothing itself, so it cannot recover.
-        if saved.name != former || saved.kind.is_rotation() {
+        if saved.name != former {
             self.resolve_channel_failing(&former, self.context.clock.now())
                 .await?;
         }
@@ -362,6 +362,7 @@ impl ProjectFleet<'_> {
                 name,
             });
         }
-        Ok(())
+        let problem = exclusion::name_problem(name.as_str(), directory.routes().values());
+        Ok(problem.or(())?)
     }
 }

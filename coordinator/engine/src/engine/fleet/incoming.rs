@@ -1,7 +1,7 @@
 //! The key for incoming alerts, and the system incidents about lost ones.
 
 use tokio::sync::oneshot;
-use vigilmon_common::incoming::{Loss, Losses};
+use vigilmon_common::incoming::{self, Loss, Losses};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_store::{Change, IncomingKey};
 
@@ -18,8 +18,14 @@ impl Fleet {
             for loss in Loss::ALL {
                 match losses.cause(id, loss) {
                     Some(cause) => {
-                        let joined = Some(cause.since);
-                        fleet.upsert_system(cause, joined, now).await?;
+                        let (key, joined) = (cause.key(), Some(cause.since));
+                        let open = fleet.system.get(&key).and_then(|log| log.open.as_ref());
+                        if open.is_some_and(|it| incoming::replaces(&cause, it, now)) {
+                            fleet.close_as_replaced(&key, now).await?;
+                            fleet.open_system(cause, now).await?;
+                        } else {
+                            fleet.upsert_system(cause, joined, now).await?;
+                        }
                     }
                     None => {
                         fleet

@@ -32,8 +32,7 @@ impl ProjectFleet<'_> {
         let new = never_pinged::cause(&missed, now, project);
         let is_replaced = new.is_some_and(|it| never_pinged::replaces(&it, opened_at, now));
         if is_replaced {
-            self.close_with_note(&key, "replaced by a newer incident", now)
-                .await?;
+            self.close_as_replaced(&key, now).await?;
         }
         match never_pinged::cause(&missed, if is_replaced { now } else { opened_at }, project) {
             Some(cause) => {

@@ -145,6 +145,12 @@ impl ProjectFleet<'_> {
         self.close_with_note(key, "", now).await
     }
 
+    /// Resolves an incident whose cause then opens a new one, which notifies again.
+    pub(super) async fn close_as_replaced(&mut self, key: &str, now: Time) -> Result<(), Failure> {
+        self.close_with_note(key, "replaced by a newer incident", now)
+            .await
+    }
+
     pub(super) async fn close_with_note(
         &mut self,
         key: &str,

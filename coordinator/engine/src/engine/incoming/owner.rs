@@ -9,7 +9,9 @@ use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::identity::incident_id;
 use vigilmon_common::incident::context::monitor_of;
 use vigilmon_common::incident::{ActionKind, Incident, Subject};
-use vigilmon_common::incoming::{Alert, AlertState, Effect, Loss, Losses, Now, Usage, is_unrouted};
+use vigilmon_common::incoming::{
+    Alert, AlertState, Effect, Loss, Losses, Now, UnroutedAlert, Usage,
+};
 use vigilmon_common::notify::hold::{self, Checks};
 use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject};
 use vigilmon_common::time::Time;
@@ -29,8 +31,7 @@ const BATCH_MAX: usize = 200;
 struct ProjectAlerts {
     states: BTreeMap<MonitorId, AlertState>,
     reroutes: Reroutes,
-    /// The names of the critical alerts that have no recipient.
-    unrouted: BTreeMap<MonitorId, String>,
+    unrouted: BTreeMap<MonitorId, UnroutedAlert>,
 }
 
 pub(crate) struct Owner {
@@ -157,8 +158,13 @@ impl Owner {
         self.losses.send_if_modified(|losses| {
             let mut has_changed = false;
             for (id, project) in &self.projects {
-                for name in project.unrouted.values() {
-                    has_changed |= losses.record(*id, Loss::Unrouted, Some(name), now);
+                for (alert_id, alert) in &project.unrouted {
+                    if let Some(firing) = project.states.get(alert_id).and_then(AlertState::firing)
+                    {
+                        let routing = out.routing(&self.context, *id);
+                        has_changed |=
+                            losses.record_unrouted((alert, firing), &routing, now.wall, now);
+                    }
                 }
             }
             losses.expire(now) || has_changed
@@ -258,7 +264,11 @@ impl Owner {
                         out.put(open.clone());
                         project.reroutes.add(id);
                     }
-                    (Effect::Text, _) => self.changed_texts.push((project_id, id)),
+                    (Effect::Text, _) => {
+                        self.changed_texts.push((project_id, id));
+                        // An earlier version may have stored fewer of its labels.
+                        project.reroutes.add(id);
+                    }
                     (Effect::Held | Effect::Relapsed, None) => {}
                 }
             }
@@ -271,7 +281,7 @@ impl Owner {
 
     fn record_loss(&self, project: ProjectId, loss: Loss, now: Now) {
         self.losses
-            .send_if_modified(|it| it.record(project, loss, None, now));
+            .send_if_modified(|it| it.record(project, loss, now));
     }
 
     fn act(
@@ -338,10 +348,12 @@ impl Owner {
     fn reroute(&mut self, now: Now, out: &mut PendingCommit) {
         let version = self.context.projects.routing_version();
         for (&project_id, project) in &mut self.projects {
-            for id in project
-                .reroutes
-                .take(version, project.states.keys().copied())
-            {
+            // A restart forgets which kinds were reported, so the age of its oldest alert decides for each.
+            let is_first = project.reroutes.is_first();
+            let all = project.states.keys().copied();
+            let mut ids = Vec::from_iter(project.reroutes.take(version, all));
+            ids.sort_by_cached_key(|id| Some(project.states.get(id)?.firing()?.decided_at));
+            for id in ids {
                 let Some(state) = project.states.get_mut(&id) else {
                     continue;
                 };
@@ -351,16 +363,19 @@ impl Owner {
                 {
                     state.merge_committed(committed);
                 }
-                project.unrouted.remove(&id);
-                if let Some(name) = state
-                    .firing()
-                    .filter(|it| is_unrouted(it, &routing))
-                    .map(name)
+                let known = project.unrouted.remove(&id);
+                if let Some(firing) = state.firing()
+                    && let Some(alert) = UnroutedAlert::of(firing, known, &routing)
                 {
-                    project.unrouted.insert(id, name.to_owned());
+                    let since = if is_first {
+                        firing.decided_at
+                    } else {
+                        now.wall
+                    };
                     self.losses.send_if_modified(|it| {
-                        it.record(project_id, Loss::Unrouted, Some(name), now)
+                        it.record_unrouted((&alert, firing), &routing, since, now)
                     });
+                    project.unrouted.insert(id, alert);
                 }
             }
         }

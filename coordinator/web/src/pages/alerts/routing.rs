@@ -46,13 +46,15 @@ struct Row {
     id: String,
     name: String,
     conditions: Vec<String>,
-    to: String,
+    /// `None` in a route to nobody.
+    to: Option<String>,
     steps: Vec<String>,
 }
 
 /// The notified channels and non-matching routes for one incident scope or warning.
 struct ExplanationSection {
     what: String,
+    note: Option<String>,
     recipients: Vec<RecipientRow>,
     passed: Vec<(String, String)>,
 }
@@ -98,7 +100,7 @@ pub(crate) async fn page(
             let labels = parse_labels(of, &mut problems);
             request.labels.extend(labels.clone());
             let sections = problems.or(labels).map(|labels| {
-                let (_, explanation) = explain_alert(&labels, &routing);
+                let (_, explanation) = explain_alert(&labels, &routing, ctx.now());
                 vec![explanation_section(&explanation, &routing)]
             });
             let sections = sections.map_err(|it| FilterErrors(it).messages().join(" "));
@@ -201,7 +203,7 @@ fn row(route: &Route, routing: &Routing, directory: &Resources) -> Row {
         conditions: conditions
             .map(|(before, text)| format!("{before}{text}"))
             .collect(),
-        to: channels(&route.to, routing),
+        to: (!route.is_to_nobody()).then(|| channels(&route.to, routing)),
         steps: route
             .then
             .iter()
@@ -270,6 +272,7 @@ fn explanation_section(one: &Explanation, routing: &Routing) -> ExplanationSecti
             None => format!("{} incidents, {}", one.scope, one.severity),
             Some(word) => format!("{}, {}", event_label(word), one.severity),
         },
+        note: one.note.as_deref().map(as_sentence),
         recipients: one
             .selected
             .iter()
@@ -288,7 +291,7 @@ fn recipient_row(recipient: &SelectedChannel, routing: &Routing) -> RecipientRow
         SelectedBy::Route(id) => format!("route {}", route(id)),
         SelectedBy::Step(id, number) => format!("route {}, escalation step {number}", route(id)),
         SelectedBy::Notify => "listed under Notify channels".to_owned(),
-        SelectedBy::Default => "no routes exist, so default routing applies".to_owned(),
+        SelectedBy::Default => "no route has a channel, so default routing applies".to_owned(),
         SelectedBy::Rotation(id) => format!("on call for {}", channel(*id, routing)),
     });
     let mut reason = by.collect::<Vec<_>>().join(", ");

@@ -263,7 +263,7 @@ impl Fields {
 
 /// Describes which channels are notified in addition to those selected under [`NOTIFY`].
 fn notify_hint(directory: &Resources) -> &'static str {
-    if directory.routes().is_empty() {
+    if directory.routes().values().all(|it| it.is_to_nobody()) {
         "Only the selected channels are notified. Select none to notify all, except those that are limited to reports or off duty."
     } else {
         "If a route matches, its channels are also notified."
@@ -1023,11 +1023,16 @@ fn offered<M>(
             .ordinary_channels()
             .map(|it| lists.channel_choice(it))
             .collect(),
-        _ if field_layout.is_some_and(|field| field.values == Values::Channels) => lists
-            .channels
-            .iter()
-            .map(|it| lists.channel_choice(it))
-            .collect(),
+        _ if field_layout.is_some_and(|field| field.values == Values::Channels) => {
+            // A channel with the name of a further option takes its place.
+            let is_free = |value: &&str| lists.channels.iter().all(|(_, name)| name != value);
+            let further = labels
+                .iter()
+                .map(|(value, _)| value)
+                .filter(|it| is_free(it));
+            let channels = lists.channels.iter().map(|it| lists.channel_choice(it));
+            channels.chain(further.map(word)).collect()
+        }
         _ => labels.iter().map(|(value, _)| word(value)).collect(),
     }
 }

@@ -9,6 +9,7 @@ use std::collections::HashMap;
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Route;
+use vigilmon_common::notify::exclusion::NOBODY;
 use vigilmon_common::status_page::PasswordHash;
 use vigilmon_engine::engine::Configuration;
 use vigilmon_proto::convert::channel::{channel_to_wire, report_to_wire, route_to_wire};
@@ -46,6 +47,8 @@ pub(super) struct Missing {
     pub(super) replaced: Vec<Name>,
     /// Whether a matcher or status page has none of its monitors left.
     pub(super) is_emptied: bool,
+    /// Whether a route to nobody would now select a channel of that name.
+    pub(super) is_nobody_a_channel: bool,
 }
 
 /// The objects that definitions can refer to.
@@ -148,6 +151,9 @@ impl Resolver<'_> {
             }
             Version::Route(route, ids) => {
                 let monitors = self.matcher(&route.monitors, ids, &mut missing.borrow_mut());
+                let mut channels = self.current.channels.values();
+                missing.borrow_mut().is_nobody_a_channel =
+                    route.is_to_nobody() && channels.any(|it| it.name.as_str() == NOBODY);
                 let wire = route_to_wire(
                     &Route {
                         monitors,

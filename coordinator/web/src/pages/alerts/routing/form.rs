@@ -7,6 +7,7 @@ use axum::response::Response;
 use vigilmon_api::api;
 use vigilmon_api::api::route::{create, update, validate_create, validate_update};
 use vigilmon_api::api::{Editor, Viewer};
+use vigilmon_common::notify::exclusion::NOBODY;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::target_list::Names;
 use vigilmon_proto::convert::channel::route_to_wire;
@@ -29,7 +30,10 @@ static LAYOUT: Layout = Layout {
                 field_layout("labels", "Labels")
                     .label_selector()
                     .hint("One per line: key=value, key!=value, key=~regex or key!~regex. All incoming alerts have incoming=true."),
-                field_layout("to", "Channels").channels().hint("These channels are notified immediately."),
+                field_layout("to", "Channels")
+                    .channels()
+                    .option_labels(&[(NOBODY, "Nobody")])
+                    .hint("These channels are notified immediately. Select only “Nobody” to exclude what the route matches."),
             ],
         },
         Group {

@@ -217,7 +217,7 @@ impl Form {
                     ..choice("notify", name.as_str())
                 })
                 .collect(),
-            has_routes: !directory.routes().is_empty(),
+            has_routes: directory.routes().values().any(|it| !it.is_to_nobody()),
             clears_channels: values.one("no_channels") == "yes",
         }
     }
