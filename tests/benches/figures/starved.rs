@@ -195,14 +195,16 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
 }
 
 /// The smallest quota at which the process completes all checks. A throttled process works in bursts,
-/// which makes each check cheaper, so the cost is measured again under a tight quota.
+/// which makes each check cheaper, so the cost is measured again under ever tighter quotas.
 fn needed_cores(up: &Up, process: u32, quota: &Quota) -> f64 {
-    let [unthrottled] = CpuClock::measure([process], EVERY);
-    quota.set(0.8 * unthrottled / EVERY.as_secs_f64());
-    let before = metrics::successful_checks(up);
-    let [cpu] = CpuClock::measure([process], EVERY * 2);
-    let throttled = cpu * CHECKS as f64 / (metrics::successful_checks(up) - before) as f64;
-    unthrottled.min(throttled) / EVERY.as_secs_f64()
+    let [mut least] = CpuClock::measure([process], EVERY);
+    for _ in 0..2 {
+        quota.set(0.8 * least / EVERY.as_secs_f64());
+        let before = metrics::successful_checks(up);
+        let [cpu] = CpuClock::measure([process], EVERY * 2);
+        least = least.min(cpu * CHECKS as f64 / (metrics::successful_checks(up) - before) as f64);
+    }
+    least / EVERY.as_secs_f64()
 }
 
 fn monitor_name(n: usize) -> String {
