@@ -83,7 +83,7 @@ fn lines(response: &v1::ExplainResponse) -> Vec<String> {
             event => format!("{event} events of {} ({severity})", response.monitor),
         });
         if !one.note.is_empty() {
-            lines.push(format!("  {}", one.note));
+            lines.extend(format::wrapped("  ", &one.note));
         } else if one.heard.is_empty() {
             lines.push("  no channel is notified".to_owned());
             if !one.event.is_empty() {
