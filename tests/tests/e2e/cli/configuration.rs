@@ -127,7 +127,7 @@ fn errors_in_all_files_are_reported_together_and_nothing_changes() {
   - {name: two, webhook: {url: 'https://example.com/x'}, fallback: three}
   - {name: three, webhook: {url: 'https://example.com/x'}, fallback: two}
 routes:
-  - {name: all, to: [nobody], match: {severity: loud}}
+  - {name: all, to: [absent], match: {severity: loud}}
 monitors:
   - name: m3
     http: {url: 'https://example.com', bearer: '${VIGILMON_NO_SUCH_VARIABLE}'}
@@ -143,7 +143,7 @@ monitors:
         "conf/b/c.yml:2:32: channel one: webhook.url: ",
         "conf/b/c.yml:3:68: channel two: fallback: creates a fallback loop",
         "conf/b/c.yml:4:70: channel three: fallback: creates a fallback loop",
-        "conf/b/c.yml:6:22: route all: to: channel `nobody` does not exist",
+        "conf/b/c.yml:6:22: route all: to: channel `absent` does not exist",
         "conf/b/c.yml:6:49: route all: match.severity: `loud`",
         "conf/b/c.yml:8:11: monitor m3: duplicate name; first defined at conf/a.yaml:5:10",
         "conf/b/c.yml:9:48: environment variable VIGILMON_NO_SUCH_VARIABLE is not set",

@@ -128,7 +128,7 @@ const OTHERS: &[InvalidCase] = &[
         &["secret"],
     ),
     (&["channel", "test", "nothing"], 3, &["nothing"]),
-    (&["route", "add", "r", "--to", "nobody"], 1, &["nobody"]),
+    (&["route", "add", "r", "--to", "missing"], 1, &["missing"]),
     (
         &["route", "add", "r", "--to", "c", "--event", "reminder"],
         1,

@@ -16,11 +16,7 @@ const IN_USE: &str = "the ping token is already in use";
 
 /// Runs a command on a file of heartbeats with these names and tokens.
 fn run(fixture: &HeartbeatFixture, cli: &Cli, command: &str, tokens: &[(&str, &str)]) -> Done {
-    let entry = |(name, token): &(&str, &str)| {
-        // With the schedule of the heartbeat that it replaces, it would be rejected as a rename.
-        let every = if *name == "successor" { "2h" } else { "1h" };
-        json!({ "name": name, "every": every, "token": token, "labels": { "set": "a" } })
-    };
+    let entry = |(name, token): &(&str, &str)| json!({ "name": name, "every": "1h", "token": token, "labels": { "set": "a" } });
     let file = json!({ "heartbeats": tokens.iter().map(entry).collect::<Vec<_>>() });
     fs::write(fixture.up.directory().join("jobs.json"), file.to_string()).unwrap();
     let done = cli.run(&words(&format!("{command} -f jobs.json")));
@@ -142,14 +138,14 @@ fn a_token_belongs_to_one_heartbeat_in_all_projects() {
     let add = words("heartbeat add a --every 1h --ping-token default-token");
     assert_rejected(&acme.run(&add), IN_USE);
 
-    // One file can swap tokens, and move one from a pruned heartbeat.
+    // One file can swap tokens. Moving one from a pruned heartbeat looks like a rename.
     apply(&fixture, &acme, &[("backup", SECOND), ("report", FIRST)]);
     let moved = [("backup", SECOND), ("successor", FIRST)];
     ping(&url(&fixture, SECOND));
-    assert_eq!(
-        run(&fixture, &acme, "apply --prune --label set=a", &moved).code,
-        0
-    );
+    let pruning = run(&fixture, &acme, "apply --prune --label set=a", &moved);
+    assert!(pruning.err.contains("same ping token"), "{pruning:#?}");
+    acme.ok(&words("heartbeat remove report"));
+    apply(&fixture, &acme, &moved);
     ping(&url(&fixture, FIRST));
     for name in ["backup", "successor"] {
         assert_eq!(acme.json(&["heartbeat", "show", name])["pings"], 1);

@@ -8,6 +8,7 @@
 //! `adbfd92`. `format-5` has agent tokens only, as a data directory and as a PostgreSQL dump. Nothing listens
 //! at the addresses in them.
 
+use std::collections::BTreeSet;
 use std::fmt::{Debug, Display};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -674,7 +675,7 @@ fn a_data_directory_and_a_backup_of_format_36_keep_their_channels_and_urls() {
 fn a_data_directory_and_a_backup_of_format_36_keep_the_incident_of_a_url_with_a_caret() {
     let recorded = recorded_output(36);
     let incident = recorded["open_incident"]["id"].as_str().unwrap();
-    for directory in [unpacked(36), restored(36)] {
+    for (directory, repeats) in [(unpacked(36), 0), (restored(36), 1)] {
         let up = Up::start_in(directory, &starting_at(FORMAT_36_STOPPED));
         let cli = up.cli();
         let file = recorded["export"].as_str().unwrap();
@@ -689,8 +690,7 @@ fn a_data_directory_and_a_backup_of_format_36_keep_the_incident_of_a_url_with_a_
         assert_eq!(monitor["incident"], incident);
         let shown = cli.json(&["incident", "show", incident]);
         assert_eq!(shown["transitions"].as_array().unwrap().len(), 1, "{shown}");
-        let deliveries = cli.json(&["channel", "deliveries", "hook"]).to_string();
-        assert_eq!(deliveries.matches(incident).count(), 1, "{deliveries}");
+        assert_notifications(&cli, incident, 1 + repeats);
 
         // An export has a placeholder for each query value.
         let with_query = |value| file.replace("/health", &format!("/health?key={value}"));
@@ -739,7 +739,7 @@ fn a_data_directory_and_a_backup_of_format_37_keep_their_notices_and_channels() 
 fn a_data_directory_and_a_backup_of_format_37_do_not_widen_a_total_outage_again() {
     let recorded = recorded_output(37);
     let incident = recorded["open_incident"]["id"].as_str().unwrap();
-    for directory in [unpacked(37), restored(37)] {
+    for (directory, repeats) in [(unpacked(37), 0), (restored(37), 1)] {
         let up = Up::start_in(directory, &starting_at(FORMAT_37_STOPPED));
         let cli = up.cli();
         let show = || cli.json(&["incident", "show", incident]);
@@ -752,9 +752,20 @@ fn a_data_directory_and_a_backup_of_format_37_do_not_widen_a_total_outage_again(
         let transitions = shown["transitions"].as_array().unwrap().iter();
         let kinds = Vec::from_iter(transitions.map(|it| it["kind"].as_str().unwrap()));
         assert_eq!(kinds, ["opened", "widened"]);
-        let deliveries = cli.rows(&["channel", "deliveries", "hook"]);
-        assert_eq!(deliveries.len(), 2, "{deliveries:?}");
+        assert_notifications(&cli, incident, 2 + repeats);
     }
+}
+
+/// Counts the notifications of `hook` about an incident. One from an old backup repeats its alert.
+#[track_caller]
+fn assert_notifications(cli: &Cli, incident: &str, expected: usize) {
+    let keys = wait::until("the notifications are logged", WAIT_TIMEOUT, || {
+        let mut rows = cli.rows(&["channel", "deliveries", "hook"]);
+        rows.retain(|it| it["incident"] == incident);
+        let keys = BTreeSet::from_iter(rows.iter().map(|it| it["key"].to_string()));
+        (keys.len() >= expected).then_some(keys)
+    });
+    assert_eq!(keys.len(), expected, "{keys:?}");
 }
 
 /// The start time, region and agent of each matching result, sorted.

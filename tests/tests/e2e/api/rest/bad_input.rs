@@ -109,7 +109,7 @@ fn invalid_requests_report_every_error_and_change_nothing() {
         ),
         (
             "POST /routes",
-            json!({ "name": "a", "to": ["nobody"], "events": ["x"], "severities": 1 }),
+            json!({ "name": "a", "to": ["missing"], "events": ["x"], "severities": 1 }),
             "events severities to",
         ),
         (
