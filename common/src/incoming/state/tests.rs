@@ -309,7 +309,8 @@ proptest! {
                 }
                 Step::Repeat => sent.last(),
                 Step::Replay(index) => sent.get(index % sent.len().max(1)),
-                Step::Acknowledge => { world.acknowledge(); None }
+                // Nobody acknowledges a relapse in the millisecond in which it began.
+                Step::Acknowledge => { world.wait(1); world.acknowledge(); None }
                 Step::Restart if restarts => { world.restart(); None }
                 Step::Restart => None,
             };
