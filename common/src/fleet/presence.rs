@@ -1,5 +1,6 @@
 //! Detects regions without agents. A region that has monitors but no agent for [`LOST_AFTER`] gets
-//! one system incident, whether or not its monitors can still reach a quorum.
+//! one system incident, whether or not its monitors can still reach a quorum. The exception is a shared
+//! region in an untrusted project, which is reported only when a monitor needs it.
 //!
 //! Nothing is reported during the [`WARM_UP`] after startup, while agents reconnect. A monitor that is
 //! [overdue](crate::decide::Unreported) shortens both waits.
@@ -90,8 +91,8 @@ impl Presence {
         }
     }
 
-    /// Applies a change in a region.
-    pub fn on(&mut self, region: &Region, input: Input, now: Time) -> Vec<Effect> {
+    /// Records a change in a region. Call [`Self::due`] for its effects.
+    pub fn on(&mut self, region: &Region, input: Input, now: Time) {
         let state = self.regions.entry(region.clone()).or_default();
         match input {
             Input::Agents(count) => state.agents = count,
@@ -102,18 +103,20 @@ impl Presence {
         } else if state.empty_since.is_none() {
             state.empty_since = Some(now);
         }
-        self.due(now)
     }
 
-    /// Returns the effects that are due at `now`.
-    pub fn due(&mut self, now: Time) -> Vec<Effect> {
+    /// Returns the effects that are due at `now`. Only [`Self::report_now`] reports an optional region.
+    pub fn due(&mut self, is_optional: impl Fn(&Region) -> bool, now: Time) -> Vec<Effect> {
         let mut effects = Vec::new();
         for (region, state) in &mut self.regions {
             let is_warming_up = now < self.warm_up_end;
             let since = state.empty_since.filter(|_| state.monitors > 0);
             match since {
                 Some(since)
-                    if !state.is_reported && !is_warming_up && now.since(since) >= LOST_AFTER =>
+                    if !state.is_reported
+                        && !is_warming_up
+                        && now.since(since) >= LOST_AFTER
+                        && !is_optional(region) =>
                 {
                     state.is_reported = true;
                     effects.push(Effect::Lost {
@@ -144,7 +147,7 @@ impl Presence {
         })
     }
 
-    /// Reports a region without agents ahead of time, because it leaves a monitor overdue.
+    /// Reports a region without agents ahead of time, because a monitor needs it.
     pub fn report_now(&mut self, region: &Region) -> Option<Effect> {
         let state = self.regions.get_mut(region).filter(|it| !it.is_reported)?;
         let since = state.empty_since?;
@@ -166,67 +169,83 @@ mod tests {
         Time::from_secs(secs)
     }
 
+    fn on(presence: &mut Presence, input: Input, now: Time) -> Vec<Effect> {
+        presence.on(&east(), input, now);
+        presence.due(|_| false, now)
+    }
+
     fn running() -> Presence {
         let mut presence = Presence::new(at(0), []);
-        assert!(presence.on(&east(), Input::Agents(1), at(1)).is_empty());
-        assert!(presence.on(&east(), Input::Monitors(5), at(1)).is_empty());
+        assert!(on(&mut presence, Input::Agents(1), at(1)).is_empty());
+        assert!(on(&mut presence, Input::Monitors(5), at(1)).is_empty());
         presence
     }
 
     #[test]
     fn a_region_without_agents_for_a_minute_is_lost_once() {
         let mut presence = running();
-        assert!(presence.on(&east(), Input::Agents(0), at(1000)).is_empty());
-        assert!(presence.due(at(1059)).is_empty());
+        assert!(on(&mut presence, Input::Agents(0), at(1000)).is_empty());
+        assert!(presence.due(|_| false, at(1059)).is_empty());
         let lost = Effect::Lost {
             region: east(),
             since: at(1000),
         };
-        assert_eq!(presence.due(at(1060)), [lost]);
-        assert!(presence.due(at(5000)).is_empty());
+        assert_eq!(presence.due(|_| false, at(1060)), [lost]);
+        assert!(presence.due(|_| false, at(5000)).is_empty());
         let back = Effect::Back { region: east() };
-        assert_eq!(presence.on(&east(), Input::Agents(1), at(5001)), [back]);
+        assert_eq!(on(&mut presence, Input::Agents(1), at(5001)), [back]);
+    }
+
+    #[test]
+    fn an_optional_region_is_lost_only_when_it_is_needed() {
+        let mut presence = running();
+        presence.on(&east(), Input::Agents(0), at(1000));
+        assert!(presence.due(|_| true, at(5000)).is_empty());
+        assert!(presence.report_now(&east()).is_some());
+        presence.on(&east(), Input::Agents(1), at(5001));
+        let back = Effect::Back { region: east() };
+        assert_eq!(presence.due(|_| true, at(5001)), [back]);
     }
 
     #[test]
     fn a_brief_disconnection_is_not_reported() {
         let mut presence = running();
-        presence.on(&east(), Input::Agents(0), at(1000));
-        assert!(presence.on(&east(), Input::Agents(1), at(1050)).is_empty());
-        assert!(presence.due(at(2000)).is_empty());
+        on(&mut presence, Input::Agents(0), at(1000));
+        assert!(on(&mut presence, Input::Agents(1), at(1050)).is_empty());
+        assert!(presence.due(|_| false, at(2000)).is_empty());
     }
 
     #[test]
     fn a_clock_step_does_not_change_when_a_region_is_lost() {
         for by in [-600, 600] {
             let mut presence = running();
-            presence.on(&east(), Input::Agents(0), at(1000));
+            on(&mut presence, Input::Agents(0), at(1000));
             presence.clock_set(by * 1000);
-            assert!(presence.due(at(1059 + by)).is_empty());
-            assert_eq!(presence.due(at(1060 + by)).len(), 1);
+            assert!(presence.due(|_| false, at(1059 + by)).is_empty());
+            assert_eq!(presence.due(|_| false, at(1060 + by)).len(), 1);
         }
     }
 
     #[test]
     fn a_region_without_monitors_is_not_reported() {
         let mut presence = Presence::new(at(0), []);
-        presence.on(&east(), Input::Agents(0), at(1));
-        assert!(presence.due(at(1000)).is_empty());
+        on(&mut presence, Input::Agents(0), at(1));
+        assert!(presence.due(|_| false, at(1000)).is_empty());
     }
 
     #[test]
     fn nothing_is_reported_during_the_warm_up() {
         let mut presence = Presence::new(at(0), []);
-        presence.on(&east(), Input::Monitors(5), at(0));
-        assert!(presence.due(at(89)).is_empty());
-        assert_eq!(presence.due(at(90)).len(), 1);
+        on(&mut presence, Input::Monitors(5), at(0));
+        assert!(presence.due(|_| false, at(89)).is_empty());
+        assert_eq!(presence.due(|_| false, at(90)).len(), 1);
     }
 
     #[test]
     fn an_open_incident_is_not_reported_again_after_a_restart() {
         let mut presence = Presence::new(at(0), [east()]);
-        presence.on(&east(), Input::Monitors(5), at(0));
-        assert!(presence.due(at(1000)).is_empty());
-        assert_eq!(presence.on(&east(), Input::Agents(1), at(1001)).len(), 1);
+        on(&mut presence, Input::Monitors(5), at(0));
+        assert!(presence.due(|_| false, at(1000)).is_empty());
+        assert_eq!(on(&mut presence, Input::Agents(1), at(1001)).len(), 1);
     }
 }

@@ -51,6 +51,8 @@ pub(super) struct ProjectHealth {
     pub(super) quarantine: Quarantine,
     /// The blind or quarantined shared regions that were reported to it.
     pub(super) reported: BTreeMap<Region, Reported>,
+    /// The blind regions without which one of its monitors has no verdict.
+    pub(super) needed_blind: BTreeSet<Region>,
     pub(super) unevaluated: Watch,
     pub(super) backoffs: Backoffs,
     /// The monotonic time until which a `clock_off` incident from before the start stays open.
@@ -65,16 +67,47 @@ impl Health {
         let load = |project: Arc<ProjectState>| {
             let mut health = ProjectHealth::new(project, thresholds, started);
             health.skew_unknown_until = context.clock.monotonic() + WARM_UP;
-            health.count_stored_monitors(started);
+            health.count_stored_monitors();
             (health.project.id, health)
         };
-        Self {
+        let mut health = Self {
             projects: context.projects.all().into_iter().map(load).collect(),
             shared_agents_changed: false,
             declines: Declines::new(),
             capacity_log: LogLimiter::default(),
             started,
             thresholds,
+        };
+        health.load_presence(context);
+        health
+    }
+
+    fn load_presence(&mut self, context: &EngineContext) {
+        let mut counts = BTreeMap::new();
+        for (&project, health) in &self.projects {
+            for region in health.monitored.keys() {
+                for project in std::iter::once(project).chain(context.projects.region_owner(region))
+                {
+                    let entry = counts.entry((project, region.clone()));
+                    entry.or_insert_with(|| self.assigned(project, region));
+                }
+            }
+        }
+        for ((project, region), count) in counts {
+            if let Some(health) = self.projects.get_mut(&project) {
+                let input = presence::Input::Monitors(count);
+                health.presence.on(&region, input, self.started);
+            }
+        }
+    }
+
+    /// The number of a project's active monitors in a region. For `default`, it includes those of the
+    /// other projects, which can use no other project's regions.
+    pub(super) fn assigned(&self, project: ProjectId, region: &Region) -> u32 {
+        let count = |health: &ProjectHealth| health.monitored.get(region).copied();
+        match project.is_default() {
+            true => self.projects.values().filter_map(count).sum(),
+            false => self.projects.get(&project).and_then(count).unwrap_or(0),
         }
     }
 
@@ -118,6 +151,7 @@ impl Health {
                 quarantine: _,
                 // These times are those of published incidents.
                 reported: _,
+                needed_blind: _,
                 unevaluated,
                 backoffs,
                 skew_unknown_until: _,
@@ -145,6 +179,7 @@ impl ProjectHealth {
             presence: Presence::new(started, lost.into_keys()),
             quarantine: Quarantine::new(thresholds, own.values().map(Arc::as_ref)),
             reported: shared.into_iter().map(reported).collect(),
+            needed_blind: BTreeSet::new(),
             unevaluated: Watch::new(started),
             backoffs: Backoffs::default(),
             skew_unknown_until: Duration::ZERO,
@@ -152,7 +187,7 @@ impl ProjectHealth {
         }
     }
 
-    fn count_stored_monitors(&mut self, now: Time) {
+    fn count_stored_monitors(&mut self) {
         let directory = self.project.directory.read();
         let active = directory.monitors().filter(|it| !it.paused);
         let mut counts: BTreeMap<&Region, u32> = BTreeMap::new();
@@ -163,11 +198,6 @@ impl ProjectHealth {
             .into_iter()
             .map(|(region, count)| (region.clone(), count))
             .collect();
-        for (region, &count) in &self.monitored {
-            // This has no effects during the warm-up.
-            self.presence
-                .on(region, presence::Input::Monitors(count), now);
-        }
     }
 
     /// The regions in which it has active monitors, and how many.

@@ -1,4 +1,5 @@
-//! The `region_lost` system incidents. A region without agents has one in each project that uses it.
+//! The `region_lost` system incidents. A region without agents has one in the project that owns it,
+//! and in each trusted project that uses it. An untrusted project has one only if a monitor needs the region.
 
 use std::collections::BTreeSet;
 
@@ -39,17 +40,18 @@ impl Fleet {
 
 impl ProjectHealth {
     fn presence_due(&mut self, recount: bool, now: Time) -> Vec<Effect> {
-        if !recount || self.project.id.is_default() {
-            return self.presence.due(now);
+        if recount && !self.project.id.is_default() {
+            let directory = self.project.directory.read();
+            for region in self.monitored.keys() {
+                let count = directory.connected_agents(region);
+                self.presence.on(region, Input::Agents(count), now);
+            }
         }
-        let directory = self.project.directory.read();
-        let mut effects = Vec::new();
-        for region in self.monitored.keys() {
-            let count = directory.connected_agents(region);
-            effects.extend(self.presence.on(region, Input::Agents(count), now));
-        }
-        effects.extend(self.presence.due(now));
-        effects
+        let project = &self.project;
+        let is_optional = |region: &Region| {
+            !project.settings().trusted && !project.directory.read().regions().contains_key(region)
+        };
+        self.presence.due(is_optional, now)
     }
 }
 
@@ -65,7 +67,8 @@ impl ProjectFleet<'_> {
         let count = self.directory.read().connected_agents(region);
         let health = self.health();
         health.has_agents |= count > 0;
-        let effects = health.presence.on(region, Input::Agents(count), now);
+        health.presence.on(region, Input::Agents(count), now);
+        let effects = health.presence_due(false, now);
         self.presence_effects(effects, now).await
     }
 
@@ -90,15 +93,24 @@ impl ProjectFleet<'_> {
             }
         }
         for region in moved {
-            let agents = self.directory.read().connected_agents(&region);
-            let health = self.health();
-            let monitors = health.monitored.get(&region).copied().unwrap_or_default();
-            // The project has no agent count yet for a shared region that it has not used before.
-            let mut effects = health.presence.on(&region, Input::Agents(agents), now);
-            effects.extend(health.presence.on(&region, Input::Monitors(monitors), now));
-            self.presence_effects(effects, now).await?;
+            self.recount(&region, now).await?;
+            let owner = self.context.projects.region_owner(&region);
+            if owner.is_some_and(|owner| owner != self.project.id) {
+                self.fleet.in_default().recount(&region, now).await?;
+            }
         }
         Ok(())
+    }
+
+    async fn recount(&mut self, region: &Region, now: Time) -> Result<(), Failure> {
+        let agents = self.directory.read().connected_agents(region);
+        let monitors = self.fleet.health.assigned(self.project.id, region);
+        let health = self.health();
+        // The project has no agent count yet for a shared region that it has not used before.
+        health.presence.on(region, Input::Agents(agents), now);
+        health.presence.on(region, Input::Monitors(monitors), now);
+        let effects = health.presence_due(false, now);
+        self.presence_effects(effects, now).await
     }
 
     pub(super) async fn presence_effects(
@@ -130,8 +142,8 @@ impl ProjectFleet<'_> {
         }
         let (down, unknown) = self.affected(region, since, now).await;
         let display_name = self.directory.read().display_name(region);
-        let count = self.health().monitored.get(region).copied();
-        let count = pluralize(count.unwrap_or_default(), "monitor");
+        let count = self.fleet.health.assigned(self.project.id, region);
+        let count = pluralize(count, "monitor");
         let mut summary = format!("{display_name} has no agent; {count} assigned to it");
         if !down.is_empty() {
             summary.push_str(&format!(", {} down in other regions", down.len()));

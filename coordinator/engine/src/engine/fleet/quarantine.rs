@@ -3,7 +3,8 @@
 //!
 //! A region's state is decided once, and stored as an incident of the project that owns the region.
 //! Monitors of untrusted projects do not count toward the quarantine of a shared region. Each other
-//! project that uses the region gets a separate incident, which has no effect on that state.
+//! project that uses the region gets a separate incident, which has no effect on that state. An untrusted
+//! project gets it only if the region affects one of its monitors.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -239,7 +240,17 @@ impl ProjectHealth {
             names.extend(failing.map(|one| one.monitor.spec.name.to_string()));
             Some((region.clone(), Reported::Quarantined(names)))
         };
-        self.used_regions().filter_map(report).collect()
+        let is_trusted = self.project.settings().trusted;
+        let is_affected = |(region, _): &(&Region, usize)| {
+            is_trusted
+                || self.reported.contains_key(*region)
+                || self.needed_blind.contains(*region)
+                || outvoted.iter().any(|one| one.region == **region)
+        };
+        self.used_regions()
+            .filter(is_affected)
+            .filter_map(report)
+            .collect()
     }
 }
 

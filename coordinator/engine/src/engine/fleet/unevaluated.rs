@@ -9,7 +9,7 @@ use vigilmon_common::decide::{Status, Unreported, View, detection_bound};
 use vigilmon_common::fleet::system::{Cause, project_key};
 use vigilmon_common::fleet::unevaluated::hold::{Holder, Next};
 use vigilmon_common::fleet::unevaluated::{
-    Unevaluated, groups, is_blind_in, is_covered, passed_at,
+    Unevaluated, groups, is_blind_in, is_covered, lacks_agents, passed_at,
 };
 use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::incident::{AFFECTED_MAX, Incident, Subject};
@@ -30,6 +30,9 @@ mod tests;
 /// The time between two reviews. An overdue monitor must be reported within 15 seconds.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(10);
 
+/// How long a monitor of an untrusted project must be unknown before its unavailable regions are reported.
+const NEEDED_AFTER: Duration = Duration::from_secs(30);
+
 /// The resolution can directly follow a monitor's alert, and must not read like its recovery.
 const RESOLUTION_NOTE: &str =
     "this does not mean that the targets are up; outages are notified separately";
@@ -43,6 +46,13 @@ struct Group {
     due: Vec<MonitorId>,
     /// One fault reaches monitors at different times. These would otherwise wait for the backoff.
     imminent: Vec<MonitorId>,
+}
+
+/// The unavailable regions that leave monitors without a verdict.
+#[derive(Default)]
+struct Needed {
+    lost: BTreeSet<Region>,
+    blind: BTreeSet<Region>,
 }
 
 impl Fleet {
@@ -89,9 +99,11 @@ impl ProjectFleet<'_> {
         if is_starting {
             self.restore_groups(views, now);
         }
-        let (found, lost) = self.find_unevaluated(views, now);
+        let (found, needed) = self.find_unevaluated(views, now);
+        self.health().needed_blind = needed.blind;
         let presence = &mut self.health().presence;
-        let effects = lost
+        let effects = needed
+            .lost
             .iter()
             .filter_map(|it| presence.report_now(it))
             .collect();
@@ -225,13 +237,13 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    /// Returns the monitors that cannot be evaluated, and the regions without agents that explain why
-    /// other monitors are overdue.
-    fn find_unevaluated(&self, views: &Views, now: Time) -> (Found, BTreeSet<Region>) {
-        let (mut found, mut lost) = (Found::new(), BTreeSet::new());
+    /// Returns the monitors that cannot be evaluated, and the regions whose incidents must report the
+    /// other monitors without a verdict.
+    fn find_unevaluated(&self, views: &Views, now: Time) -> (Found, Needed) {
+        let (mut found, mut needed) = (Found::new(), Needed::default());
         let projects = &self.fleet.health.projects;
         let Some(health) = projects.get(&self.project.id).filter(|_| !views.is_empty()) else {
-            return (found, lost);
+            return (found, needed);
         };
         let is_reported = |region: &Region| {
             let owners = [self.project.id, ProjectId::DEFAULT].into_iter();
@@ -241,14 +253,26 @@ impl ProjectFleet<'_> {
         let directory = self.directory.read();
         let with_agents = directory.regions_with_agents(now);
         let unreported = self.project.unreported.read().clone();
+        // A trusted project is notified of every unavailable region that it uses.
+        let reports_unknown =
+            !self.project.settings().trusted && !health.unevaluated.is_starting(now);
         for (&id, view) in views {
             let Some(spec) = directory.monitor_by_id(id).map(|it| &it.spec) else {
                 continue;
             };
             // A blind region has its own incident.
             let is_blind = |region: &Region| is_reported(region) && is_blind_in(view, region);
+            let is_absent = |region: &Region| health.presence.is_absent(region, now);
+            let mut need_regions = || {
+                let regions = spec.regions.iter();
+                needed
+                    .lost
+                    .extend(regions.clone().filter(|it| is_absent(it)).cloned());
+                needed
+                    .blind
+                    .extend(regions.filter(|it| is_blind(it)).cloned());
+            };
             if unreported.get(&id) == Some(&Unreported::Unevaluated) {
-                let is_absent = |region: &Region| health.presence.is_absent(region, now);
                 // The backstop's wait restarts when the incidents of its regions no longer cover it.
                 let is_waiting = health.unevaluated.covered_until(view).is_some_and(|at| {
                     now < at
@@ -256,13 +280,19 @@ impl ProjectFleet<'_> {
                         + self.context.constants.backstop_delay
                 });
                 if is_covered(view, |it| is_absent(it) || is_blind(it)) {
-                    lost.extend(spec.regions.iter().filter(|it| is_absent(it)).cloned());
+                    need_regions();
                 } else if !is_waiting {
                     found.insert(id, Unevaluated::overdue(spec.name.as_str(), view));
                     continue;
                 }
             }
             let has_agent = |region: &Region| with_agents.contains(region) && !is_blind(region);
+            if reports_unknown
+                && now.since(view.since) >= NEEDED_AFTER
+                && lacks_agents(view, has_agent)
+            {
+                need_regions();
+            }
             let entry = Unevaluated::of(spec, view, has_agent);
             // Only a pass ends a report. The backstop's wait may just have restarted.
             let is_reported = || health.unevaluated.groups.is_current(id, view, now);
@@ -270,7 +300,7 @@ impl ProjectFleet<'_> {
                 .or_else(|| is_reported().then(|| Unevaluated::overdue(spec.name.as_str(), view)));
             found.extend(entry.map(|it| (id, it)));
         }
-        (found, lost)
+        (found, needed)
     }
 
     /// Finds the monitors that incidents from before the start have reported.

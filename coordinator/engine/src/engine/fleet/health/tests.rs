@@ -19,6 +19,8 @@ use crate::engine::testkit::{Fixture, by, every, secs, token_of};
 use crate::engine::{ConnectingAgent, Handle, SESSION_QUEUE, ToAgent};
 use crate::notify::Channels;
 
+mod tenants;
+
 const SHARED: [&str; 3] = ["a", "b", "c"];
 const SESSION: SessionId = SessionId::from_bytes([2; 16]);
 const NONE: [&str; 0] = [];
@@ -116,6 +118,11 @@ impl World {
 
     /// Adds monitors named `PROJECT-0`, `PROJECT-1` and so on, each with a host of its own.
     async fn add_monitors(&self, project: &str, count: usize, regions: &[&str]) {
+        self.add_with_quorum(project, count, regions, "majority")
+            .await;
+    }
+
+    async fn add_with_quorum(&self, project: &str, count: usize, regions: &[&str], quorum: &str) {
         let engine = self.project(project);
         for n in 0..count {
             let http = HttpDraft {
@@ -126,6 +133,7 @@ impl World {
                 name: Some(format!("{project}-{n}")),
                 kind: Some(http.into()),
                 regions: Some(regions.iter().map(ToString::to_string).collect()),
+                quorum: Some(quorum.to_owned()),
                 ..MonitorDraft::default()
             };
             engine.create_monitor(by(), draft).await.unwrap();
@@ -244,7 +252,7 @@ fn down_if(is_down: bool) -> Option<Outcome> {
 }
 
 #[tokio::test]
-async fn a_lost_region_opens_one_incident_in_each_project_that_uses_it() {
+async fn a_lost_region_opens_one_incident_for_its_owner_and_each_trusted_project_that_uses_it() {
     let mut world = World::start().await;
     world.add_agent("team", "lab").await;
     world.add_monitors("default", 1, &SHARED).await;
@@ -258,12 +266,9 @@ async fn a_lost_region_opens_one_incident_in_each_project_that_uses_it() {
     for _ in 0..2 {
         assert_eq!(
             world.open("default"),
-            ["A has no agent; 1 monitor assigned to it []"]
+            ["A has no agent; 3 monitors assigned to it []"]
         );
-        assert_eq!(
-            world.open("acme"),
-            ["A has no agent; 2 monitors assigned to it []"]
-        );
+        assert_eq!(world.open("acme"), NONE);
         assert_eq!(world.open("team").len(), 1);
         assert!(world.open("team")[0].contains("has no agent; 3 monitors"));
         assert_eq!(world.open("idle"), NONE);
@@ -274,11 +279,11 @@ async fn a_lost_region_opens_one_incident_in_each_project_that_uses_it() {
     world.connect("default", "a", shared).await;
     world.connect("team", "lab", own).await;
     world.tick().await;
-    for project in ["default", "acme", "team"] {
+    for (project, count) in [("default", 1), ("acme", 0), ("team", 1)] {
         assert_eq!(world.open(project), NONE, "{project}");
         assert_eq!(
             world.project(project).incidents(false).len(),
-            1,
+            count,
             "{project}"
         );
     }
