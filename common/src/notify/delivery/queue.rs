@@ -35,6 +35,8 @@ impl Default for Limits {
 pub(super) const PER_PROJECT: usize = 16;
 /// The concurrent attempts of all projects other than `default` together.
 pub(super) const OTHER_PROJECTS: usize = 128;
+/// How many of those only a project without an attempt in progress can use.
+pub(super) const RESERVED: usize = 32;
 
 /// The attempts in progress. They are counted by project, so that one project's slow recipients
 /// cannot delay the notifications of `default` or use up the slots of the other projects.
@@ -50,11 +52,17 @@ struct Slots {
 impl Slots {
     /// `None` means the `default` project.
     fn has_room(&self, project: Option<&ProjectId>, limits: Limits) -> bool {
-        let Some(project) = project else {
-            return self.default < limits.in_all;
-        };
-        let used = self.by_project.get(project).copied().unwrap_or(0);
-        self.others < OTHER_PROJECTS && used < PER_PROJECT
+        match self.used_by(project) {
+            _ if project.is_none() => self.default < limits.in_all,
+            0 => self.others < OTHER_PROJECTS,
+            used => self.others < OTHER_PROJECTS - RESERVED && used < PER_PROJECT,
+        }
+    }
+
+    /// Zero for `default`, which does not compete with the other projects.
+    fn used_by(&self, project: Option<&ProjectId>) -> usize {
+        let used = project.and_then(|it| self.by_project.get(it));
+        used.copied().unwrap_or(0)
     }
 }
 
@@ -482,11 +490,13 @@ impl Queues {
         now: Time,
         subject_of: impl Fn(u64) -> Option<OutboxEntrySubject>,
     ) -> Option<u64> {
-        let starts = self.with_room().filter_map(|(to, queue)| {
+        let slots = self.slots();
+        let starts = self.with_room(&slots).filter_map(|(to, queue)| {
             let start = self.start_of(to, queue).filter(|start| *start <= now)?;
-            Some((start, to))
+            let used = slots.used_by(self.projects.get(&to.channel));
+            Some(((to.is_for_reports, used, start), to))
         });
-        let (_, to) = starts.min_by_key(|(start, to)| (to.is_for_reports, *start))?;
+        let (_, to) = starts.min_by_key(|(rank, _)| *rank)?;
         let to = to.clone();
         let queue = self.queue(&to);
         let (_, id) = queue.pop_next(now)?;
@@ -508,8 +518,9 @@ impl Queues {
 
     /// When the next attempt may start, unless another finishes first.
     pub(super) fn next_start(&self) -> Option<Time> {
+        let slots = self.slots();
         let starts = self
-            .with_room()
+            .with_room(&slots)
             .filter_map(|(to, queue)| self.start_of(to, queue));
         starts.min()
     }
@@ -525,8 +536,7 @@ impl Queues {
     }
 
     /// The non-empty queues that are below all concurrency limits.
-    fn with_room(&self) -> impl Iterator<Item = (&Destination, &ChannelQueue)> {
-        let slots = self.slots();
+    fn with_room(&self, slots: &Slots) -> impl Iterator<Item = (&Destination, &ChannelQueue)> {
         self.queues.iter().filter(move |(to, queue)| {
             if to.is_for_reports {
                 return !slots.has_report;

@@ -584,14 +584,38 @@ fn slow_recipients_of_one_project_do_not_delay_other_projects() {
     let started: Vec<usize> = (1..=9)
         .map(|project| flood(&mut fixture, project))
         .collect();
-    assert_eq!(started[..8], [queue::PER_PROJECT; 8]);
-    assert_eq!(started.iter().sum::<usize>(), queue::OTHER_PROJECTS);
+    assert_eq!(started[..6], [queue::PER_PROJECT; 6]);
+    assert_eq!(started[6..], [1; 3]);
 
     // Removing a channel does not move its attempts to `default`.
     for n in 10..100 {
         fixture.machine.configure_channel(channel_id(n), None);
     }
     assert_eq!(flood(&mut fixture, 0), Limits::default().in_all);
+}
+
+#[test]
+fn the_reserved_slots_serve_one_attempt_per_project_and_a_free_one_goes_to_an_idle_project() {
+    let mut fixture = Fixture::new();
+    // Queues entries to the only channel of a project.
+    let mut add = |project: u8, count: u8| {
+        let mut channel = crate::notify::testkit::channel(project);
+        channel.project = vigilmon_model::id::ProjectId::from_bytes([project; 16]);
+        fixture
+            .machine
+            .configure_channel(channel.id, Some(&channel));
+        fixture.machine.set_takes_digests(channel.id, false);
+        let entry = |n| opened(u64::from(project) * 100 + u64::from(n), n, project);
+        fixture.add((0..count).map(entry).collect()).len()
+    };
+    let started: Vec<usize> = (1..=45).map(|project| add(project, 20)).collect();
+    assert_eq!(started[..12], [Limits::default().per_channel; 12]);
+    assert_eq!(started[12..44], [1; queue::RESERVED]);
+    assert_eq!(started.iter().sum::<usize>(), queue::OTHER_PROJECTS);
+
+    fixture.deliver(100);
+    let mut last = fixture.machine.waiting_for(channel_id(45));
+    assert!(last.any(|(_, is_in_flight)| is_in_flight));
 }
 
 #[test]
