@@ -92,8 +92,8 @@ impl AccountMailer {
     }
 
     /// Creates and emails a sign-up link, unless the address has an account. The time that this call
-    /// takes does not depend on the address.
-    pub fn send_sign_up_link(&self, to: Email) {
+    /// takes does not depend on the address. `on_failure` is called if the email is abandoned.
+    pub fn send_sign_up_link(&self, to: Email, on_failure: impl FnOnce() + Send + 'static) {
         let template = Template {
             kind: "sign-up",
             subject: "Create your Vigilmon account",
@@ -102,7 +102,7 @@ impl AccountMailer {
         };
         let (engine, email) = (self.0.engine.clone(), to.clone());
         let link = async move { engine.create_sign_up_link(email).await };
-        self.enqueue(to, template, link, || {});
+        self.enqueue(to, template, link, on_failure);
     }
 
     /// Creates and emails a password reset link, if the address has an account. The time that this

@@ -48,7 +48,9 @@ pub struct AccountAccess {
 #[derive(Default)]
 struct Limits {
     attempts: Throttle,
-    mails: MailLimit,
+    sign_ups: MailLimit,
+    /// Separate, so that a user who mistypes the password at sign-up can reset it.
+    resets: MailLimit,
 }
 
 /// A valid account session. Its account need not belong to any project.

@@ -7,7 +7,6 @@ use vigilmon_common::account::{Account, AccountError, Email, Invitee, LinkTarget
 use vigilmon_common::heartbeat::slug;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::project::{Project, ProjectName};
-use vigilmon_common::sign_in::mail_limit::MailLimited;
 use vigilmon_common::sign_in::password::Password;
 
 use super::{AccountAccess, NextStep, Rejection, Rejections, Result, SignedIn};
@@ -50,35 +49,41 @@ impl AccountAccess {
         self.engine.is_operator_reset(secret)
     }
 
-    /// Emails a link if the address qualifies and the limits allow it. Only a malformed address is
-    /// rejected, so the result does not reveal whether an account exists.
+    /// Emails a link if the address qualifies and the limits allow it. Neither the result nor the use of
+    /// the total reveals whether an account exists.
     pub fn request_link(&self, request: LinkRequest, address: &str, has_sso: bool) -> Result<()> {
         let email = Email::parse(address)?;
-        let qualifies = match (request, self.engine.account(&email)) {
-            (LinkRequest::SignUp, account) => account.is_none() && self.offers(request),
-            (LinkRequest::PasswordReset, account) => {
-                account.is_some_and(|it| self.offers_reset(&it, has_sso))
-            }
-        };
-        let Some(mailer) = self.mailer.as_ref().filter(|_| qualifies) else {
+        let Some(mailer) = self.mailer.as_ref().filter(|_| self.offers(request)) else {
             return Ok(());
         };
-        // Counted separately, so that a user who mistypes the password at sign-up can reset it.
-        let key = format!("{request:?} {email}");
-        let admitted = self.limits().mails.admit(&key, self.now());
-        match (admitted, request) {
-            (Ok(()), LinkRequest::SignUp) => mailer.send_sign_up_link(email),
-            (Ok(()), LinkRequest::PasswordReset) => {
-                // Not for sign-up, where anyone can enter addresses that bounce.
-                let access = self.clone();
-                mailer.send_reset_link(email, move || access.limits().mails.record_failure(&key));
+        let (account, now) = (self.engine.account(&email), self.now());
+        let (access, key) = (self.clone(), email.to_string());
+        match request {
+            LinkRequest::SignUp => {
+                if self.admit_sign_up(&email)? && account.is_none() {
+                    let on_failure = move || access.limits().sign_ups.record_failure(&key);
+                    mailer.send_sign_up_link(email, on_failure);
+                }
             }
-            (Err(MailLimited::Address), _) => {}
-            (Err(MailLimited::Total), _) => {
-                self.metrics().sign_in_mail_limited.inc();
+            LinkRequest::PasswordReset => {
+                let qualifies = account.is_some_and(|it| self.offers_reset(&it, has_sso));
+                if qualifies && self.limits().resets.admit(&key, now) {
+                    let on_failure = move || access.limits().resets.record_failure(&key);
+                    mailer.send_reset_link(email, on_failure);
+                }
             }
         }
         Ok(())
+    }
+
+    /// Counts a sign-up, and returns whether the address may receive another email.
+    fn admit_sign_up(&self, email: &Email) -> Result<bool, Rejection> {
+        let (mut limits, now) = (self.limits(), self.now());
+        if let Some(wait) = limits.sign_ups.total_exhausted_for(now) {
+            self.metrics().sign_in_mail_limited.inc();
+            return Err(Rejection::TooManySignUps(wait));
+        }
+        Ok(limits.sign_ups.admit(email.as_str(), now))
     }
 
     /// What a valid link is for. Disabling sign-up invalidates the sign-up links.

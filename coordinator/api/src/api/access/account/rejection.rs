@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use vigilmon_common::account::{AccountError, InvalidEmail};
+use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::InvalidProjectName;
 use vigilmon_common::sign_in::password::InvalidPassword;
@@ -32,6 +33,9 @@ pub enum Rejection {
     /// The client can make its next attempt after this time.
     #[error("Too many attempts. Wait a minute, then try again.")]
     SetupThrottled(Duration),
+    /// The next sign-up is possible after this time.
+    #[error("Too many sign-ups. Try again in {}.", pluralize(.0.as_secs().div_ceil(60).max(1), "minute"))]
+    TooManySignUps(Duration),
     /// The public URL is the only setting in the setup form that can be invalid.
     #[error("Public URL: {}", .0.to_string().trim_start_matches("public_url: "))]
     InvalidSettings(Problems),

@@ -197,14 +197,14 @@ impl<'a> AccountForm<'a> {
             return response;
         };
         let wait = match rejection {
-            Rejection::Throttled(wait) | Rejection::SetupThrottled(wait) => Some(*wait),
+            Rejection::Throttled(wait)
+            | Rejection::SetupThrottled(wait)
+            | Rejection::TooManySignUps(wait) => Some(*wait),
             Rejection::Busy => Some(BUSY_RETRY_AFTER),
             _ => None,
         };
         *response.status_mut() = match rejection {
-            Rejection::Throttled(_) | Rejection::SetupThrottled(_) | Rejection::Busy => {
-                StatusCode::TOO_MANY_REQUESTS
-            }
+            _ if wait.is_some() => StatusCode::TOO_MANY_REQUESTS,
             Rejection::UnreadableSecret(_) => StatusCode::INTERNAL_SERVER_ERROR,
             Rejection::Account(AccountError::Unavailable(_)) => StatusCode::SERVICE_UNAVAILABLE,
             Rejection::Account(AccountError::InvalidLink) => StatusCode::GONE,

@@ -35,7 +35,7 @@ const SIGN_UP: LinkPage = LinkPage {
     title: "Sign up",
     text: "Enter your email address. You will receive a link to choose a password and create a project.",
     submit: "Sign up",
-    sent: "A sign-up link has been sent, unless this address already has an account.",
+    sent: "A sign-up link is being sent, unless this address already has an account.",
     disabled: "Sign-up is disabled on this installation.",
     alternative: "To get an account, ask an admin of your project for an invitation.",
 };
@@ -46,7 +46,7 @@ const FORGOT: LinkPage = LinkPage {
     title: "Reset your password",
     text: "Enter the email address of your account. You will receive a link to choose a new password.",
     submit: "Send reset link",
-    sent: "If this address has an account, a password reset link has been sent.",
+    sent: "If this address has an account, a password reset link is being sent.",
     disabled: "Password reset by email requires an SMTP server, and this installation has none.",
     alternative: "Ask an operator for a link from `vigilmon user reset EMAIL`.",
 };
