@@ -8,6 +8,7 @@ mod json;
 mod label_pattern;
 mod path_guard;
 mod pattern;
+mod pattern_cost;
 pub mod white_space;
 
 pub use evaluate::{BodyRequirement, CheckedResponse, Verdict, evaluate, evaluate_latency, needed};
@@ -15,3 +16,4 @@ pub use json::{JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
 pub use label_pattern::{LabelPattern, LabelPatternSet, LabelValue};
 pub use path_guard::RejectedPath;
 pub use pattern::{InvalidPattern, PATTERN_MAX, Pattern};
+pub use pattern_cost::pattern_cost;

@@ -11,6 +11,7 @@ use vigilmon_model::name::{REGION_MAX, Region};
 use vigilmon_model::problem::InvalidKeyword;
 use vigilmon_model::time::Time;
 
+mod pattern_budget;
 pub mod quota;
 
 /// The name of the project that always exists. Its admins operate the installation.

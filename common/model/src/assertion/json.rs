@@ -162,7 +162,31 @@ impl JsonAssertion {
         error.map_or_default(|error| diagnosis::diagnose(text, error).1)
     }
 
+    /// The regular expression that [`Self::parse`] would compile.
+    pub(crate) fn pattern_of(text: &str) -> Option<String> {
+        let parsed = text
+            .contains("matches")
+            .then(|| Self::parse_uncompiled(text))?
+            .ok()?;
+        parsed.pattern_text().map(str::to_owned)
+    }
+
+    pub(crate) const fn pattern(&self) -> Option<&Pattern> {
+        self.pattern.as_ref()
+    }
+
+    fn pattern_text(&self) -> Option<&str> {
+        self.value.as_str().filter(|_| self.op == JsonOp::Matches)
+    }
+
     fn parse_exact(text: &str) -> Result<Self, InvalidJsonAssertion> {
+        let mut parsed = Self::parse_uncompiled(text)?;
+        parsed.pattern = parsed.pattern_text().map(Pattern::parse).transpose()?;
+        Ok(parsed)
+    }
+
+    /// Leaves out the regular expression, which is slow to compile. The result cannot be evaluated.
+    pub(crate) fn parse_uncompiled(text: &str) -> Result<Self, InvalidJsonAssertion> {
         // Earlier versions added the spaces around the operator after they had applied the limit.
         if text.len() > JSON_ASSERTION_MAX + 2 {
             return Err(InvalidJsonAssertion::TooLong);
@@ -207,11 +231,9 @@ impl JsonAssertion {
         if op == JsonOp::In && value.as_array().is_none_or(Vec::is_empty) {
             return Err(InvalidJsonAssertion::NotAList(cut(literal)));
         }
-        let pattern = match (op, value.as_str()) {
-            (JsonOp::Matches, Some(pattern)) => Some(Pattern::parse(pattern)?),
-            (JsonOp::Matches, None) => return Err(InvalidJsonAssertion::NotAPattern(cut(literal))),
-            _ => None,
-        };
+        if op == JsonOp::Matches && !value.is_string() {
+            return Err(InvalidJsonAssertion::NotAPattern(cut(literal)));
+        }
         let text = match is_length {
             true => format!("{path} {LENGTH} {written} {literal}"),
             false => format!("{path} {written} {literal}").trim_end().to_owned(),
@@ -224,7 +246,7 @@ impl JsonAssertion {
             is_length,
             op,
             value,
-            pattern,
+            pattern: None,
         })
     }
 

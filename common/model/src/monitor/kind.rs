@@ -27,6 +27,7 @@ pub mod mqtt;
 pub mod multistep;
 pub mod oauth;
 pub mod options;
+mod patterns;
 pub mod ping;
 mod proxy;
 mod redis;

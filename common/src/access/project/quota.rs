@@ -309,13 +309,15 @@ impl Project {
     /// monitor that the draft replaces, which may keep an interval from before a downgrade.
     ///
     /// # Errors
-    /// The problems that `validate` finds, and an interval below the minimum.
+    /// The problems that `validate` finds, and an interval below the minimum. If the regular expressions
+    /// exceed their budget, that is the only problem.
     pub fn check_monitor(
         &self,
         draft: &MonitorDraft,
         stored: Option<&MonitorSpec>,
         validate: impl FnOnce(&MonitorDraft) -> Result<MonitorSpec, Problems>,
     ) -> Result<MonitorSpec, Problems> {
+        self.check_monitor_patterns(draft, stored)?;
         let Some(minimum) = self.limits().min_every else {
             return validate(draft);
         };

@@ -590,7 +590,13 @@ impl Converter<'_> {
             if !self.extras.is_undo() {
                 draft.check_new_url(stored.as_ref(), &mut nested);
             }
+            // The plan reports a monitor whose regular expressions are too expensive to compile.
             if let Some(stored) = &stored
+                && self
+                    .ctx
+                    .project_settings()
+                    .check_monitor_patterns(&draft, Some(stored))
+                    .is_ok()
                 && let Some(moved) = moved_secrets(stored, &spec, &draft)
             {
                 // Only an admin may send stored secrets to a new destination.

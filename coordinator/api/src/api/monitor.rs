@@ -260,6 +260,8 @@ fn draft(
     let source = source.map(|source| &source.spec);
     let mut problems = Problems::none();
     let draft = draft_over(name, spec, source, &mut problems);
+    ctx.project_settings()
+        .check_monitor_patterns(&draft, source)?;
     draft.check_new_url(source, &mut problems);
     if let Some(moved) = source.and_then(|source| moved_secrets(source, spec, &draft)) {
         problems.extend(moved.problems());
@@ -281,6 +283,8 @@ fn edited_draft(
 ) -> Result<(MonitorDraft, Option<MovedSecrets>), Problems> {
     let mut problems = Problems::none();
     let draft = edited_noting(stored, input, mask, &mut problems);
+    ctx.project_settings()
+        .check_monitor_patterns(&draft, Some(stored))?;
     draft.check_new_url(Some(stored), &mut problems);
     let moved = moved_secrets(stored, &edited_masked(stored, input, mask), &draft);
     if let Some(moved) = moved

@@ -235,6 +235,8 @@ fn edited_draft(
 fn draft(ctx: &Viewer, wire: v1::Route, stored: Option<&Route>) -> Result<RouteDraft> {
     let mut problems = Problems::none();
     let draft = draft_from_wire(wire, &mut problems);
+    ctx.project_settings()
+        .check_route_patterns(&draft, stored)?;
     let names = WithStoredNames {
         names: &*ctx.directory(),
         stored: stored.map_or(&[], |it| &it.monitors),

@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use regex_syntax::ast::parse::Parser;
 use serde_json::Value;
 
 use super::{
@@ -161,7 +162,12 @@ impl Repair {
     fn of(text: &str) -> Self {
         let mut repair = Self::default();
         let corrected = repair.comparison(text);
-        repair.assertion = corrected.and_then(|text| JsonAssertion::parse_exact(&text).ok());
+        repair.assertion = corrected.and_then(|text| JsonAssertion::parse_uncompiled(&text).ok());
+        // Rejected input must compile nothing, because no budget applies to the correction.
+        let is_malformed = |pattern: &str| Parser::new().parse(pattern).is_err();
+        repair
+            .assertion
+            .take_if(|it| it.pattern_text().is_some_and(is_malformed));
         repair
     }
 

@@ -3,6 +3,10 @@
 //! An expression is indexed by the pairs of one clause: the one that other expressions share least.
 
 use super::{FILTER_BITS, LabelPattern, LabelValue, Pattern, pairs};
+use crate::assertion::pattern_cost;
+
+/// The [cost](pattern_cost) of case folding up to which the unindexed expressions are also compiled together.
+const FOLDING_MAX: usize = 32;
 
 /// An index of expressions.
 pub struct LabelPatternSet<'a> {
@@ -11,7 +15,8 @@ pub struct LabelPatternSet<'a> {
     by_pair: Vec<Vec<usize>>,
     /// The indexes of the expressions without a clause.
     unindexed: Vec<usize>,
-    /// Their alternation, which rejects a value in one search. `None` if it cannot be compiled.
+    /// Their alternation, which rejects a value in one search. `None` if it is too large or too slow
+    /// to compile.
     any_unindexed: Option<Pattern>,
 }
 
@@ -32,8 +37,10 @@ impl<'a> LabelPatternSet<'a> {
             }
         }
         let sources = Vec::from_iter(unindexed.iter().map(|&it| patterns[it].pattern.as_str()));
+        let folding: usize = sources.iter().map(|it| pattern_cost(it) - 1).sum();
+        let compile = || Pattern::compile("", &sources.join("|")).ok();
         Self {
-            any_unindexed: Pattern::compile("", &sources.join("|")).ok(),
+            any_unindexed: (folding <= FOLDING_MAX).then(compile).flatten(),
             patterns,
             by_pair,
             unindexed,

@@ -426,7 +426,8 @@ impl<'a> Planner<'a> {
                 .and_then(|name| stored.get(&name).copied());
             let labels = former.map(|it| it.labels.equalities());
             let names = self.with_stored_labels(&names, &draft.labels, labels);
-            let mut route = match draft.check(&names) {
+            let budget = self.input.project.check_route_patterns(draft, former);
+            let mut route = match budget.and_then(|()| draft.check(&names)) {
                 Ok(route) => route,
                 Err(nested) => {
                     self.add_nested_problems(&path, nested);

@@ -164,6 +164,7 @@ impl Handle {
     /// # Errors
     /// All problems of the draft.
     pub fn check_draft(&self, draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
+        self.project().check_monitor_patterns(draft, None)?;
         self.check_replacement(draft, None)
     }
 

@@ -35,8 +35,7 @@ enum Source {
 impl Capture {
     /// Parses `json PATH`, `header NAME`, `cookie NAME` or `regex PATTERN`.
     pub(super) fn parse(name: &str, text: &str) -> Result<Self, String> {
-        let (kind, argument) = text.trim().split_once(' ').unwrap_or_default();
-        let argument = argument.trim_start();
+        let (kind, argument) = split(text);
         let is_token = |c: char| c.is_ascii_graphic() && !"\"(),/:;<=>?@\\{}".contains(c);
         let source = match kind {
             _ if has_placeholder(text) => return Err("a capture cannot contain a variable".into()),
@@ -62,12 +61,33 @@ impl Capture {
         Ok(Self { name, source })
     }
 
+    /// The regular expression that [`Self::parse`] would compile.
+    pub(super) fn pattern_of(text: &str) -> Option<&str> {
+        let (kind, argument) = split(text);
+        (kind == "regex").then_some(argument)
+    }
+
     pub(super) const fn reads_body(&self) -> bool {
         matches!(self.source, Source::Json(_) | Source::Regex(_))
     }
 }
 
+/// The type of a source, and its argument.
+fn split(text: &str) -> (&str, &str) {
+    let (kind, argument) = text.trim().split_once(' ').unwrap_or_default();
+    (kind, argument.trim_start())
+}
+
 impl Step {
+    /// The regular expressions of its assertions and captures.
+    pub fn patterns(&self) -> impl Iterator<Item = &Pattern> {
+        let captures = self.captures.iter().filter_map(|it| match &it.source {
+            Source::Regex(pattern) => Some(pattern),
+            Source::Json(_) | Source::Header(_) | Source::Cookie(_) => None,
+        });
+        self.sample.patterns().chain(captures)
+    }
+
     /// Whether a capture needs the whole response body.
     #[must_use]
     pub fn captures_body(&self) -> bool {

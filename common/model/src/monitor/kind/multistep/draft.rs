@@ -6,7 +6,7 @@ use std::fmt;
 
 use url::Url;
 
-use super::render::{STAND_IN_URL, has_user_info};
+use super::render::{RenderError, STAND_IN_URL, has_user_info};
 use super::template::{Encoding, Substitution, UUID, has_placeholder, is_name, is_placeholder};
 use super::{Capture, MultistepSpec, Step, placeholders, step_label};
 use crate::address::AddressPolicy;
@@ -224,6 +224,24 @@ impl StepDraft {
         entries.filter(|(_, value)| !value.is_empty()).collect()
     }
 
+    /// The request and its assertions with sample values.
+    fn sample(&self) -> Result<HttpDraft, RenderError> {
+        self.substituted(&mut Substitution::new(&|_| Some("1")))
+    }
+
+    /// The regular expressions that [`Self::check`] would compile.
+    pub(in crate::monitor::kind) fn patterns(&self) -> Vec<String> {
+        let sample = self.sample().unwrap_or_default();
+        let captures = self
+            .capture
+            .iter()
+            .filter_map(|(_, it)| Capture::pattern_of(it));
+        sample
+            .patterns()
+            .chain(captures.map(str::to_owned))
+            .collect()
+    }
+
     /// Validates the step, and adds its captures to `scope`.
     fn check<'a>(&'a self, scope: &mut Scope<'a>, problems: &mut Problems) -> Option<Step> {
         let name = self.name.trim();
@@ -238,7 +256,7 @@ impl StepDraft {
         let url = self.check_url(scope, problems);
         self.check_variables(scope, problems);
         let captures = self.check_captures(scope, problems);
-        let sample = match self.substituted(&mut Substitution::new(&|_| Some("1"))) {
+        let sample = match self.sample() {
             Ok(draft) => draft.check(None).map_err(|it| problems.extend(it)).ok(),
             Err(error) => {
                 problems.add("body", error.to_string(), "");
@@ -397,7 +415,7 @@ fn placement_error(key: &str, text: &str) -> Option<(String, &'static str)> {
     };
     let json = (key == "json").then(|| {
         let sample = Substitution::new(&|_| Some("1")).apply(text, Encoding::Verbatim);
-        JsonAssertion::parse(&sample.ok()?).ok()
+        JsonAssertion::parse_uncompiled(&sample.ok()?).ok()
     });
     let json = json.flatten();
     let is_regex = json.as_ref().is_some_and(|it| it.op() == JsonOp::Matches);
