@@ -12,6 +12,7 @@
 //! | [`driver`] | Connection, deadline and result for the check types that implement `Exchange` |
 //! | [`transport`] | Name resolution, sockets, proxies and TLS |
 //! | [`http_client`] | HTTP requests and responses, redirects, cookies and OAuth2 |
+//! | [`evaluator`] | Costly evaluations, away from the threads that run checks |
 //! | [`protocol`] | Protocol detection from a server's first bytes |
 //! | [`addresses`] | Connections to every address of a target |
 //! | `traceroute` | The network path to a target that does not respond |
@@ -22,6 +23,7 @@
 
 pub(crate) mod addresses;
 mod driver;
+pub(crate) mod evaluator;
 mod failure;
 mod http_client;
 mod pause;
@@ -188,7 +190,13 @@ impl Probe for Checker {
             },
             // Each step applies the minimum validity to its own certificate.
             Kind::Multistep(steps) => {
-                return Box::pin(multistep::check(checker, steps, timeout)).await;
+                return Box::pin(multistep::check(
+                    checker,
+                    &context.evaluator,
+                    steps,
+                    timeout,
+                ))
+                .await;
             }
             Kind::Ws(ws) => websocket::check(checker, ws, timeout).await,
             Kind::Tcp(tcp) => driver::check(checker, tcp.as_ref(), timeout).await,

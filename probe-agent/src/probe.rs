@@ -16,6 +16,7 @@ use vigilmon_model::time::Time;
 use vigilmon_model::trace::{CheckTrace, address_text};
 
 use crate::check::addresses::Server;
+use crate::check::evaluator::Evaluator;
 
 /// The output of one check. The runner adds the start time.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -109,13 +110,15 @@ impl CheckOutput {
 pub struct RunContext {
     /// Whether a user requested the check, and waits for its result.
     pub(crate) is_manual: bool,
+    pub(crate) evaluator: Evaluator,
     servers: OnceLock<Vec<Server>>,
 }
 
 impl RunContext {
-    pub(crate) const fn new(is_manual: bool) -> Self {
+    pub(crate) const fn new(is_manual: bool, evaluator: Evaluator) -> Self {
         Self {
             is_manual,
+            evaluator,
             servers: OnceLock::new(),
         }
     }

@@ -30,6 +30,7 @@ use vigilmon_model::session::messages::{CloseReason, CoordinatorMessage, Welcome
 use vigilmon_runtime::random;
 use vigilmon_runtime::supervisor::Supervisor;
 
+use crate::check::evaluator::Tenants;
 use crate::control::ControlCommand;
 use crate::link::{Backfill, Cause, Connection, Dialer, Event, StreamEventKind};
 use crate::metrics::Metrics;
@@ -103,6 +104,7 @@ pub(crate) struct Runner<P> {
     /// The running trace, which returns the description of its path.
     trace: JoinSet<Option<String>>,
     balancer: Balancer,
+    tenants: Tenants,
     running: HashMap<Id, RunningCheck>,
     /// The timer for the next scan for hung checks.
     overdue: Pin<Box<Sleep>>,
@@ -153,6 +155,7 @@ impl<P: Probe> Runner<P> {
             paths: Paths::default(),
             trace: JoinSet::new(),
             balancer: Balancer::new(parts.threads),
+            tenants: Tenants::default(),
             running: HashMap::new(),
             overdue: Box::pin(tokio::time::sleep(OVERDUE_SCAN_INTERVAL)),
             connection: None,

@@ -107,14 +107,18 @@ impl<P: Probe> Runner<P> {
         let (probe, clock) = (self.probe.clone(), self.clock.clone());
         let (spec, timeout) = (run.check.clone(), run.timeout);
         let (runtime, load) = self.balancer.select(spawned_at.monotonic);
-        let context = RunContext::new(run.result_only);
+        let evaluator = spec
+            .public_only
+            .then(|| self.tenants.evaluator(run.project));
+        let context = RunContext::new(run.result_only, evaluator.unwrap_or_default());
         let check = async move {
             let started = clock.now();
             let (checked, time) = {
                 let check = pin!(probe.check(&context, &spec, timeout));
                 load.measure(&clock, check).await
             };
-            let duration = clock.monotonic().saturating_sub(started.monotonic);
+            let began = started.monotonic + context.evaluator.excluded();
+            let duration = clock.monotonic().saturating_sub(began);
             FinishedCheck {
                 checked,
                 context,
@@ -142,7 +146,10 @@ impl<P: Probe> Runner<P> {
         self.overdue.as_mut().reset(next);
         let now = self.clock.now().monotonic;
         for running in self.running.values() {
-            if now >= running.spawned_at.monotonic + running.run.timeout + OVERDUE_GRACE {
+            let DueRun { check, timeout, .. } = &running.run;
+            // An untrusted project's check can spend a second timeout in its `Evaluator`.
+            let limit = *timeout * (1 + u32::from(check.public_only));
+            if now >= running.spawned_at.monotonic + limit + OVERDUE_GRACE {
                 running.task.abort();
             }
         }

@@ -250,6 +250,22 @@ async fn a_hung_check_is_inconclusive() {
 }
 
 #[tokio::test]
+async fn an_untrusted_check_gets_a_second_timeout_for_its_evaluations() {
+    let mut fake = Fake::start().await;
+    let (agent, _supervisor) = start(&fake, TOKEN);
+    let mut session = fake.session().await;
+    session.welcome(Sync::Snapshot).await;
+    let mut hanging = monitor(1, "https://hanging.example/");
+    let check = Arc::make_mut(&mut hanging.check);
+    (check.timeout, check.public_only) = (Duration::from_secs(1), true);
+    session.assign(vec![hanging.into()]).await;
+    let result = session.result().await;
+    assert!(result.took_us >= 5_000_000);
+    session.ack(1).await;
+    assert!(agent.stop().await);
+}
+
+#[tokio::test]
 async fn a_monitor_with_a_denied_address_is_reported_as_rejected() {
     let mut fake = Fake::start().await;
     let (agent, _supervisor) = start(&fake, TOKEN);

@@ -121,6 +121,7 @@ impl Entry {
             check,
             lateness,
             result_only: false,
+            project: self.assignment.project(),
         }
     }
 }

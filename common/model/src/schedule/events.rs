@@ -113,6 +113,8 @@ pub struct DueRun {
     /// Whether the result is only returned to a waiting caller, and neither stored nor counted as a
     /// vote.
     pub result_only: bool,
+    /// The hash of the monitor's project. Zero for `default`, and for an inline check.
+    pub project: u32,
 }
 
 /// Represents the concurrency permit of a running check.

@@ -57,6 +57,7 @@ impl RequestState {
             check: target.check,
             lateness,
             result_only: self.request.result_only,
+            project: target.project,
         }
     }
 }

@@ -58,13 +58,7 @@ pub(super) fn is_html(headers: &HeaderMap) -> bool {
 
 /// The specification with its expected text normalized to NFC, like bodies.
 pub(crate) fn composed_spec(spec: &HttpSpec) -> Cow<'_, HttpSpec> {
-    let texts = spec.contains.iter().chain(&spec.not_contains);
-    let mut expected = texts
-        .map(String::as_str)
-        .chain(spec.matches.iter().map(Pattern::as_str))
-        .chain(spec.extras().not_matches.iter().map(Pattern::as_str))
-        .chain(spec.json.iter().map(JsonAssertion::as_str));
-    if expected.all(is_composed) {
+    if has_composed_assertions(spec) {
         return Cow::Borrowed(spec);
     }
     let mut spec = spec.clone();
@@ -85,6 +79,16 @@ pub(crate) fn composed_spec(spec: &HttpSpec) -> Cow<'_, HttpSpec> {
         }
     }
     Cow::Owned(spec)
+}
+
+pub(crate) fn has_composed_assertions(spec: &HttpSpec) -> bool {
+    let texts = spec.contains.iter().chain(&spec.not_contains);
+    let mut expected = texts
+        .map(String::as_str)
+        .chain(spec.matches.iter().map(Pattern::as_str))
+        .chain(spec.extras().not_matches.iter().map(Pattern::as_str))
+        .chain(spec.json.iter().map(JsonAssertion::as_str));
+    expected.all(is_composed)
 }
 
 fn is_composed(text: &str) -> bool {

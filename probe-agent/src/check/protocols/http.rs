@@ -18,6 +18,7 @@ use vigilmon_model::result::Observation;
 use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
 
 use crate::check::addresses::Server;
+use crate::check::evaluator::Evaluator;
 use crate::check::failure::Failure;
 use crate::check::http_client::cookies::Cookies;
 use crate::check::http_client::exchange::{
@@ -125,10 +126,11 @@ async fn check_until(
     deadline: Instant,
     timeout: Duration,
 ) -> CheckOutput {
-    let watch = Stopwatch::start();
+    let evaluator = &context.evaluator;
+    let spec = &*composed(evaluator, spec).await;
+    let (watch, deadline) = (Stopwatch::start(), deadline + evaluator.excluded());
     let mut trace = Trace::begin();
     trace.secrets = secrets;
-    let spec = &*text::composed_spec(spec);
     let (request, mut cookies) = (Request::new(spec, body_mode), Cookies::default());
     let mut ran = send(checker, &request, &mut cookies, deadline, &mut trace).await;
     let (duration, stall) = (watch.elapsed(), ran.take_stall_of_response());
@@ -142,7 +144,8 @@ async fn check_until(
                 context.is_manual,
                 &trace.secrets,
             );
-            let mut checked = build_result(spec, &hop, &response, duration, &trace).await;
+            let mut checked =
+                build_result(evaluator, spec, &hop, &response, duration, &trace).await;
             if let (Outcome::Up, Some(hint)) = (&checked.outcome, hint) {
                 checked.observation.get_or_insert_default().hint = hint;
             }
@@ -164,6 +167,17 @@ async fn check_until(
     }
     redirect::append_redirect_to_reason(&mut checked.outcome, &trace.redirects);
     checked
+}
+
+/// Like [`text::composed_spec`], which compiles regular expressions again.
+pub(super) async fn composed<'a>(evaluator: &Evaluator, spec: &'a HttpSpec) -> Cow<'a, HttpSpec> {
+    if !evaluator.isolates(spec.patterns()) || text::has_composed_assertions(spec) {
+        return text::composed_spec(spec);
+    }
+    let spec = Box::new(spec.clone());
+    let composed = evaluator.run(move || text::composed_spec(&spec).into_owned());
+    // The runner reports a panic as an internal error.
+    Cow::Owned(composed.await.expect("normalizing does not panic"))
 }
 
 /// Makes an auxiliary request, such as for an OAuth2 token, and returns the final response
@@ -494,6 +508,7 @@ fn expected_headers<'a>(spec: &HttpSpec, headers: &'a HeaderMap) -> Vec<(&'a str
 }
 
 pub(super) async fn build_result(
+    evaluator: &Evaluator,
     spec: &HttpSpec,
     hop: &Hop,
     response: &HttpResponse,
@@ -503,11 +518,11 @@ pub(super) async fn build_result(
     let status_hint = status_hint::of(spec, hop, response, &trace.secrets);
     let is_costly = (spec.reads_body() && response.body.len() > INLINE_EVALUATION_MAX)
         || spec.json.iter().any(|it| it.is_costly())
+        || evaluator.isolates(spec.patterns())
         || trace.secrets.received_bytes() > INLINE_MASKING_MAX;
     let (verdict, excerpt) = if is_costly {
         let (spec, response, secrets) = (spec.clone(), response.clone(), trace.secrets.clone());
-        let evaluation =
-            tokio::task::spawn_blocking(move || evaluate(&spec, &response, duration, &secrets));
+        let evaluation = evaluator.run(move || evaluate(&spec, &response, duration, &secrets));
         evaluation
             .await
             .unwrap_or_else(|_| (evaluation_panicked(), String::new()))

@@ -22,6 +22,7 @@ use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
 use vigilmon_runtime::random;
 
 use super::http::{self, Request};
+use crate::check::evaluator::Evaluator;
 use crate::check::http_client::cookies::Cookies;
 use crate::check::http_client::exchange::HttpResponse;
 use crate::check::http_client::redirect::{self, Hop};
@@ -39,17 +40,19 @@ const PARAMETERS_MAX: usize = 32;
 
 pub(crate) async fn check(
     checker: &Checker,
+    evaluator: &Evaluator,
     spec: &MultistepSpec,
     timeout: Duration,
 ) -> CheckOutput {
     let watch = Stopwatch::start();
-    let mut run = Run::new(checker, spec, spec.variables(random::bytes()));
+    let elapsed = || watch.elapsed().saturating_sub(evaluator.excluded());
+    let mut run = Run::new(checker, evaluator, spec, spec.variables(random::bytes()));
     let mut result = CheckOutput::bare(Outcome::Up);
     let (mut steps, mut phases, mut expiries) = (Vec::new(), Phases::default(), Vec::new());
     let mut first_stall = None;
     for (index, step) in spec.steps.iter().enumerate() {
         let has_failed = result.outcome != Outcome::Up;
-        let step_watch = Stopwatch::start();
+        let step_start = elapsed();
         let mut row = StepResult {
             name: step.name.clone(),
             ..StepResult::default()
@@ -60,7 +63,7 @@ pub(crate) async fn check(
             let stall = run.stall.take();
             row.outcome = Some(stall.as_deref().unwrap_or(&checked).outcome.kind());
             row.status_code = checked.trace.as_ref().and_then(|trace| trace.status);
-            row.duration = Some(step_watch.elapsed());
+            row.duration = Some(elapsed().saturating_sub(step_start));
             phases = sum(phases, checked.phases);
             expiries.extend(checked.certificate.take());
             if !has_failed {
@@ -76,7 +79,7 @@ pub(crate) async fn check(
     let observation = result.observation.get_or_insert_default();
     observation.steps = steps;
     if result.outcome == Outcome::Up {
-        let verdict = assertion::evaluate_latency(&spec.options(), watch.elapsed());
+        let verdict = assertion::evaluate_latency(&spec.options(), elapsed());
         observation.assertions = verdict.assertions;
         result.outcome = verdict.outcome;
     }
@@ -107,6 +110,7 @@ fn sum(total: Phases, step: Phases) -> Phases {
 /// The state that the steps of one run share.
 struct Run<'a> {
     checker: &'a Checker,
+    evaluator: &'a Evaluator,
     spec: &'a MultistepSpec,
     started: Instant,
     variables: Variables,
@@ -121,11 +125,17 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    fn new(checker: &'a Checker, spec: &'a MultistepSpec, variables: Variables) -> Self {
+    fn new(
+        checker: &'a Checker,
+        evaluator: &'a Evaluator,
+        spec: &'a MultistepSpec,
+        variables: Variables,
+    ) -> Self {
         let mut secrets = SentSecrets::of(&spec.base);
         variables.sensitive().iter().for_each(|it| secrets.add(it));
         Self {
             checker,
+            evaluator,
             spec,
             started: clock::tokio_now(),
             variables,
@@ -141,14 +151,11 @@ impl<'a> Run<'a> {
     async fn step(&mut self, index: usize, limit: Duration) -> Option<CheckOutput> {
         let step = &self.spec.steps[index];
         let down = |code, text: String| CheckOutput::bare(Outcome::Down(Reason::new(code, text)));
-        let mut checked = match self
-            .spec
-            .render(step, &self.variables, self.previous.as_ref())
-        {
+        let mut checked = match self.render(index).await {
             Err(RenderError::Unset(_)) => return None,
             Err(invalid) => down(ReasonCode::HttpCapture, invalid.to_string()),
             // Otherwise the lookup would time out, which counts as a fault of the agent.
-            Ok(_) if clock::tokio_now() >= self.started + limit => {
+            Ok(_) if clock::tokio_now() >= self.deadline(limit) => {
                 let text = "timeout before the step could start".to_owned();
                 down(ReasonCode::Timeout, text)
             }
@@ -160,6 +167,28 @@ impl<'a> Run<'a> {
             self.stall = Some(stall);
         }
         Some(checked)
+    }
+
+    fn deadline(&self, limit: Duration) -> Instant {
+        self.started + limit + self.evaluator.excluded()
+    }
+
+    /// The request of a step. This compiles the regular expressions of its JSON assertions.
+    async fn render(&self, index: usize) -> Result<HttpSpec, RenderError> {
+        let step = &self.spec.steps[index];
+        if !self.evaluator.isolates(step.patterns()) {
+            return self
+                .spec
+                .render(step, &self.variables, self.previous.as_ref());
+        }
+        let (spec, variables) = (Box::new(self.spec.clone()), self.variables.clone());
+        let previous = self.previous.clone();
+        let render = move || spec.render(&spec.steps[index], &variables, previous.as_ref());
+        // The runner reports a panic as an internal error.
+        self.evaluator
+            .run(render)
+            .await
+            .expect("rendering does not panic")
     }
 
     /// Adds the step and the last redirect to the reason.
@@ -180,8 +209,8 @@ impl<'a> Run<'a> {
     }
 
     async fn request(&mut self, step: &Step, spec: &HttpSpec, limit: Duration) -> CheckOutput {
-        let base = &self.spec.base;
-        let spec = &*text::composed_spec(spec);
+        let (base, evaluator) = (&self.spec.base, self.evaluator);
+        let spec = &*http::composed(evaluator, spec).await;
         let is_timed = base.max_latency.is_some() || base.degraded_latency.is_some();
         let request = Request {
             spec,
@@ -193,7 +222,7 @@ impl<'a> Run<'a> {
                 false => http::body_mode,
             },
         };
-        let (watch, deadline) = (Stopwatch::start(), self.started + limit);
+        let (watch, deadline) = (Stopwatch::start(), self.deadline(limit));
         let mut trace = Trace::begin();
         trace.secrets = std::mem::take(&mut self.secrets);
         trace.secrets.add_request(spec);
@@ -207,13 +236,15 @@ impl<'a> Run<'a> {
         };
         let mut checked = match trace.conclude(ran, limit) {
             Ok((response, hop)) => {
-                let mut checked = http::build_result(spec, &hop, &response, duration, &trace).await;
+                let mut checked =
+                    http::build_result(evaluator, spec, &hop, &response, duration, &trace).await;
                 let has_failed = checked.outcome.is_down() || capture_error.is_some();
                 let mut outline = None;
                 if has_failed && step.withholds_values(response.status.as_u16()) {
-                    outline = Some(withhold(&response, &mut trace.secrets).await);
+                    outline = Some(withhold(evaluator, &response, &mut trace.secrets).await);
                     // Again, because values must be masked before a reason truncates them.
-                    let again = http::build_result(spec, &hop, &response, duration, &trace);
+                    let again =
+                        http::build_result(evaluator, spec, &hop, &response, duration, &trace);
                     checked = Box::pin(again).await;
                 }
                 self.mask_assertions(&mut checked);
@@ -276,8 +307,9 @@ impl<'a> Run<'a> {
             let known = self.variables.sensitive();
             let (step, response, url) = (step.clone(), response.clone(), hop.url.clone());
             let (cookies, mut variables) = (self.cookies.clone(), self.variables.clone());
-            let is_costly =
-                response.body.len() > http::INLINE_EVALUATION_MAX || step.has_costly_capture();
+            let is_costly = response.body.len() > http::INLINE_EVALUATION_MAX
+                || step.has_costly_capture()
+                || self.evaluator.isolates(step.patterns());
             let evaluate = move || {
                 let cookie = |name: &str| cookies.value(name, &url);
                 let error = evaluate_captures(&step, &response, &cookie, &mut variables);
@@ -285,7 +317,9 @@ impl<'a> Run<'a> {
             };
             (self.variables, error) = match is_costly {
                 // The runner reports a panic as an internal error.
-                true => tokio::task::spawn_blocking(evaluate)
+                true => self
+                    .evaluator
+                    .run(evaluate)
                     .await
                     .expect("captures do not panic"),
                 false => evaluate(),
@@ -358,7 +392,11 @@ fn evaluate_captures(
 
 /// Adds the likely credentials in the body and the `Location` of a response to the secrets, and
 /// returns the outline that replaces its excerpt.
-async fn withhold(response: &HttpResponse, secrets: &mut SentSecrets) -> Outline {
+async fn withhold(
+    evaluator: &Evaluator,
+    response: &HttpResponse,
+    secrets: &mut SentSecrets,
+) -> Outline {
     if let Some(location) = response.headers.get("location") {
         let location = String::from_utf8_lossy(location.as_bytes());
         let parameters = location.split(['?', '&', '#']).skip(1);
@@ -372,7 +410,7 @@ async fn withhold(response: &HttpResponse, secrets: &mut SentSecrets) -> Outline
     let (headers, body) = (response.headers.clone(), response.body.clone());
     let parse = move || Outline::of(&text::decoded(&headers, &body));
     let outline = match response.body.len() > http::INLINE_EVALUATION_MAX {
-        true => tokio::task::spawn_blocking(parse).await.unwrap_or_default(),
+        true => evaluator.run(parse).await.unwrap_or_default(),
         false => parse(),
     };
     outline.tokens().iter().for_each(|token| secrets.add(token));

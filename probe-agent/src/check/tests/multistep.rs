@@ -11,8 +11,9 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::secure::{authority, config, identity, serve_tls};
 use super::support::*;
+use crate::check::evaluator::Tenants;
 use crate::check::protocols::multistep::time_limit;
-use crate::probe::CheckOutput;
+use crate::probe::{CheckOutput, Probe, RunContext};
 
 const PASSWORD: &str = "canary p&ss\"word";
 
@@ -95,6 +96,21 @@ async fn steps_share_cookies_and_captures_but_runs_do_not() {
         assert_eq!(path(&second), "/x/a%2Fb%20c");
         assert_eq!(header_of(&second, "cookie"), Some("sid=1"));
     }
+}
+
+#[tokio::test]
+async fn the_wait_for_a_tenants_other_evaluations_is_not_a_timeout() {
+    const TIMEOUT: Duration = Duration::from_secs(2);
+    let (address, _requests) = serve_with(|_| ok("id=7"));
+    let steps = vec![capturing("/", "id", r"regex id=(\d)"), step("/{{id}}")];
+    let mut tenants = Tenants::default();
+    let other = tenants.evaluator(1);
+    let context = RunContext::new(false, tenants.evaluator(1));
+    let (checker, spec) = (checker(), spec_at(address, steps));
+    let slow = other.run(|| std::thread::sleep(TIMEOUT));
+    let (_, checked) = tokio::join!(biased; slow, checker.check(&context, &spec, TIMEOUT));
+    assert_eq!(outcomes(&checked), ["up", "up"]);
+    assert!(context.evaluator.excluded() > Duration::ZERO);
 }
 
 #[tokio::test]
