@@ -13,6 +13,9 @@ use vigilmon_model::time::Time;
 
 mod pattern_budget;
 pub mod quota;
+mod suspension;
+
+pub use suspension::Suspension;
 
 /// The name of the project that always exists. Its admins operate the installation.
 pub const DEFAULT_PROJECT: &str = "default";
@@ -28,6 +31,7 @@ pub struct Project {
     pub overrides: Overrides,
     /// Whether it may reach the operator's network.
     pub trusted: bool,
+    pub suspension: Option<Suspension>,
     pub created_at: Time,
 }
 
@@ -41,6 +45,7 @@ impl Project {
             plan: Plan::Unlimited,
             overrides: Overrides::default(),
             trusted: true,
+            suspension: None,
             created_at: Time::EPOCH,
         }
     }

@@ -25,6 +25,8 @@ pub struct StoredSettings {
     pub private_networks: Option<bool>,
     /// Whether visitors can create an account and a project.
     pub sign_up: bool,
+    /// Markdown for the bottom of the dashboard and the account pages. May be empty.
+    pub footer: String,
     /// The origin at which an operator last saved the settings in a browser. The dashboard keeps
     /// working there, so that a wrong public URL can be corrected.
     pub operator_origin: Option<Url>,

@@ -30,6 +30,7 @@ use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
 use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 
+use super::erasure::Erasure;
 use super::error::StoreError;
 use super::history::{HistoryNo, HistoryRecord, PendingId};
 use super::undo::{ObjectId, Removal};
@@ -127,6 +128,8 @@ pub enum Change {
     PutProject(Project),
     /// Removes only the project's own record and its email count.
     RemoveProject(ProjectId),
+    PutErasure(Erasure),
+    RemoveErasure(ProjectId),
     PutEmailCount(ProjectId, EmailCount),
     PutSettings(Box<StoredSettings>),
     /// An account, a member, a session or a one-time link changed.
@@ -189,6 +192,8 @@ pub struct State {
     pub incoming_keys: Vec<IncomingKey>,
     /// All projects except `default`.
     pub projects: BTreeMap<ProjectId, Project>,
+    /// The removed projects whose history is being erased.
+    pub erasures: Vec<Erasure>,
     /// The emails that each project sent on the last day on which it sent any.
     pub email_counts: BTreeMap<ProjectId, EmailCount>,
     /// Incidents, open and closed.
@@ -248,6 +253,7 @@ impl State {
             project_ping_keys: BTreeMap::new(),
             incoming_keys: Vec::new(),
             projects: BTreeMap::new(),
+            erasures: Vec::new(),
             email_counts: BTreeMap::new(),
             incidents: BTreeMap::new(),
             outbox: BTreeMap::new(),

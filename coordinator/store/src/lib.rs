@@ -38,6 +38,7 @@ mod data_dir;
 mod disk_history;
 pub mod disk_space;
 mod disk_state;
+mod erasure;
 mod error;
 mod fjall_tables;
 mod history;
@@ -67,6 +68,7 @@ pub use change::{
 pub use data_dir::{DataDir, DataDirError};
 pub use disk_history::HistoryStore;
 pub use disk_state::DiskState;
+pub use erasure::Erasure;
 pub use error::{Health, StoreError};
 pub use history::RAW_RETENTION;
 pub use history::{
@@ -80,7 +82,7 @@ pub use record::{Plain, Seal, SealError};
 /// The format version of stored records. Increment it with every change to their protobuf messages.
 /// A coordinator never becomes leader of a database with an unknown format, because it would drop
 /// unknown fields.
-pub const FORMAT: u32 = 45;
+pub const FORMAT: u32 = 46;
 
 /// A raw key and value.
 pub type Entry = (Vec<u8>, Vec<u8>);

@@ -293,6 +293,8 @@ crate::keyword_enum! {
         BackupFailing = "backup_failing";
         /// `vigilmon up` could not apply its files. Never the reason of an outcome.
         ConfigurationRejected = "configuration_rejected";
+        /// The SMTP server fails for the emails of other projects. Never the reason of an outcome.
+        SmtpFailing = "smtp_failing";
     }
 }
 

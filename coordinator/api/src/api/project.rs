@@ -119,6 +119,7 @@ fn new_project(ctx: &Viewer, request: &v1::CreateProjectRequest) -> Result<Proje
         plan,
         overrides,
         trusted: request.trusted,
+        suspension: None,
         created_at,
     })?)
 }

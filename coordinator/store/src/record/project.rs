@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use vigilmon_common::id::ProjectId;
+use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
 use vigilmon_common::project::quota::EmailCount;
-use vigilmon_common::project::{Overrides, Project, ProjectName};
+use vigilmon_common::project::{Overrides, Project, ProjectName, Suspension};
 
 use super::{Invalid, Stored, id, parse_field, pb, raw, time};
+use crate::Erasure;
 
 impl Stored for Project {
     type Message = pb::Project;
@@ -24,6 +25,10 @@ impl Stored for Project {
             max_mails: self.overrides.mails,
             trusted: self.trusted,
             created_ms: self.created_at.as_millis(),
+            suspension: self.suspension.as_ref().map(|it| pb::Suspension {
+                reason: it.reason.clone(),
+                paused: it.paused.iter().map(|id| raw(id.as_bytes())).collect(),
+            }),
         }
     }
 
@@ -38,8 +43,37 @@ impl Stored for Project {
                 mails: m.max_mails,
             },
             trusted: m.trusted,
+            suspension: m.suspension.map(suspension).transpose()?,
             created_at: time(m.created_ms),
         })
+    }
+}
+
+fn suspension(m: pb::Suspension) -> Result<Suspension, Invalid> {
+    let paused = m.paused.iter().map(|it| id(it, MonitorId::from_bytes));
+    Ok(Suspension {
+        reason: m.reason,
+        paused: paused.collect::<Result<_, _>>()?,
+    })
+}
+
+impl Stored for Erasure {
+    type Message = pb::Erasure;
+    const NAME: &'static str = "erasure";
+
+    fn to_message(&self) -> pb::Erasure {
+        pb::Erasure {
+            project: field(self.project()),
+            removed_ms: self.removed_at.as_millis(),
+            channels: self.channels.iter().map(|id| raw(id.as_bytes())).collect(),
+        }
+    }
+
+    fn from_message(m: pb::Erasure) -> Result<Self, Invalid> {
+        let channels = m.channels.iter().map(|it| id(it, ChannelId::from_bytes));
+        let channels = channels.collect::<Result<_, _>>()?;
+        let erasure = Self::new(read(&m.project)?, channels, time(m.removed_ms));
+        erasure.ok_or_else(|| Invalid::new("the `default` project cannot be erased"))
     }
 }
 

@@ -20,6 +20,7 @@ impl Stored for StoredSettings {
             smtp_from: smtp.map(|it| it.from.clone()).unwrap_or_default(),
             private_networks: self.private_networks,
             sign_up: self.sign_up,
+            footer: self.footer.clone(),
             operator_origin: self.operator_origin.as_ref().map(Url::to_string),
             used_setup_code: self.used_setup_code.map(|it| it.to_vec().into()),
         }
@@ -37,6 +38,7 @@ impl Stored for StoredSettings {
             }),
             private_networks: m.private_networks,
             sign_up: m.sign_up,
+            footer: m.footer,
             operator_origin: m.operator_origin.map(url).transpose()?,
             used_setup_code: m.used_setup_code.as_deref().map(digest).transpose()?,
         })

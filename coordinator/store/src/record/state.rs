@@ -85,10 +85,11 @@ enum Table {
     Removal = 37,
     Objective = 38,
     IncomingKey = 39,
+    Erasure = 40,
 }
 
 impl Table {
-    const ALL: [Self; 39] = [
+    const ALL: [Self; 40] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -128,6 +129,7 @@ impl Table {
         Self::Removal,
         Self::Objective,
         Self::IncomingKey,
+        Self::Erasure,
     ];
 
     const fn of_warning(kind: PartialFailure) -> Self {
@@ -394,6 +396,8 @@ impl Writes {
                 self.remove(fleet(Table::Project, id.as_bytes()));
                 self.remove(emails_key(id));
             }
+            Change::PutErasure(it) => self.put(fleet(Table::Erasure, it.project().as_bytes()), &it),
+            Change::RemoveErasure(id) => self.remove(fleet(Table::Erasure, id.as_bytes())),
             Change::PutEmailCount(id, count) => self.put(emails_key(id), &(id, count)),
             Change::PutSettings(settings) => self.put(fleet(Table::Mark, SETTINGS), &*settings),
             Change::Account(change) => self.add_account(change),
@@ -822,6 +826,7 @@ fn load_entry(
         Table::Removal => state.removals.push(read_record(value)?),
         Table::Objective => state.objectives.push(read_record(value)?),
         Table::IncomingKey => state.incoming_keys.push(read_record(value)?),
+        Table::Erasure => state.erasures.push(read_record(value)?),
         Table::Pending => {}
     }
     Ok(())

@@ -185,6 +185,7 @@ impl Handle {
             plan: Plan::Free,
             overrides: Overrides::default(),
             trusted: false,
+            suspension: None,
             created_at: now,
         };
         let command = move |accounts: &Accounts, now| {
