@@ -17,6 +17,7 @@ pub mod pool;
 pub mod presence;
 pub mod quarantine;
 pub mod skew;
+pub mod smtp_failing;
 pub mod stages;
 pub mod system;
 pub mod unevaluated;

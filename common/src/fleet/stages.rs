@@ -1,5 +1,5 @@
 //! System incidents for conditions that have one or more stages: disk space, certificate expiry, crash
-//! loops, failing backups and rejected configuration files.
+//! loops, failing backups, a failing SMTP server and rejected configuration files.
 //!
 //! Each stage of a condition has its own incident, so acknowledging the early warning does not
 //! suppress the urgent one.

@@ -2,6 +2,7 @@
 
 use url::Url;
 use vigilmon_common::account::Email;
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 use vigilmon_engine::settings::{Edit, Effective};
@@ -70,6 +71,7 @@ pub async fn send_test_email(
         };
         rejected(format!("the test email was not sent: {cause}"), hint)
     })?;
+    ctx.record_smtp_setup(ProjectId::DEFAULT, Ok(())).await;
     Ok(v1::SendTestEmailResponse {})
 }
 

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use tokio::sync::{Notify, watch};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{Constants, Durable, MonitorState, Outvoted};
+use vigilmon_common::fleet::smtp_failing::SmtpFailures;
 use vigilmon_common::id::{ChannelId, Epoch, IncidentId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
@@ -120,6 +121,7 @@ pub(crate) struct EngineContext {
     pub(crate) probe_addresses: Arc<ArcSwapOption<AddressPolicy>>,
     /// The stored server settings, as last committed.
     pub(crate) settings: watch::Sender<Arc<StoredSettings>>,
+    pub(crate) smtp_failures: Arc<tokio::sync::Mutex<SmtpFailures>>,
     pub(crate) events: Events,
     /// Signaled periodically while any channel has a report.
     pub(crate) has_reports: Arc<Notify>,

@@ -71,6 +71,7 @@ mod routes;
 mod settings;
 mod shift_notices;
 mod silences;
+mod smtp;
 mod status_pages;
 mod storage;
 mod subscribers;

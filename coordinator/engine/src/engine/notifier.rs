@@ -148,6 +148,10 @@ impl Channels for Handle {
         let _ = self.fleet.send(command).await;
     }
 
+    async fn smtp_setup(&self, channel: &Channel, result: Result<(), String>) {
+        self.record_smtp_setup(channel.project, result).await;
+    }
+
     async fn reconfigured(&self, id: ChannelId) {
         // As in `disable`. The next start has the same effect.
         let project = self.context.projects.owner(&Key::Channel(id));

@@ -306,6 +306,7 @@ fn build_context(
         uptime,
         older_uptime_marks: Default::default(),
         has_reports: Arc::default(),
+        smtp_failures: Arc::default(),
         change_retention: retention.audit.map_or(RETENTION, |it| it.min(RETENTION)),
         probe_addresses: Arc::new(options.probe_addresses.clone().into()),
         settings: watch::Sender::new(Arc::new(state.settings.clone())),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use reqwest::header::{CONTENT_TYPE, HeaderMap};
+use tokio::sync::watch;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::notify::ack::DigestLink;
 use vigilmon_common::notify::body::Body;
@@ -110,6 +111,15 @@ impl Senders {
             public_client: self.public_client.with_certificates(certificates)?,
             ..self
         })
+    }
+
+    /// Receives the results of later SMTP setups, if the channel sends email.
+    pub(super) fn smtp_setups(
+        &self,
+        channel: &Channel,
+    ) -> Option<watch::Receiver<Result<(), String>>> {
+        let is_email = matches!(channel.kind, ChannelKind::Email { .. });
+        Some(self.mailer.as_ref().filter(|_| is_email)?.sessions.setups())
     }
 
     /// Sends the message of an attempt.

@@ -25,7 +25,7 @@ mod report;
 pub(super) struct Mailer {
     /// The SMTP server's host and port.
     pub(super) server: (String, u16),
-    sessions: Sessions,
+    pub(super) sessions: Sessions,
     from: Mailbox,
     notified: Mutex<Notified>,
 }

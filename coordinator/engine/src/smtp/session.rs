@@ -17,7 +17,7 @@ use lettre::transport::smtp::client::{AsyncSmtpConnection, TlsParameters};
 use lettre::transport::smtp::commands::{Data, Mail, Rcpt, Rset};
 use lettre::transport::smtp::extension::{ClientId, Extension, MailBodyParameter, MailParameter};
 use tokio::net::UdpSocket;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::timeout;
 use vigilmon_common::notify::delivery::smtp::{Cause, Stage, login_secrets};
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
@@ -71,6 +71,8 @@ pub struct Sessions {
     permits: Semaphore,
     waiting: AtomicUsize,
     free: Mutex<VecDeque<AsyncSmtpConnection>>,
+    /// The result of the latest setup: connecting, logging in and `MAIL FROM`.
+    setups: watch::Sender<Result<(), String>>,
 }
 
 pub struct Session<'a> {
@@ -115,7 +117,20 @@ impl Sessions {
             permits: Semaphore::new(SESSIONS_MAX),
             waiting: AtomicUsize::new(0),
             free: Mutex::default(),
+            setups: watch::Sender::new(Ok(())),
         })
+    }
+
+    /// Receives the results of later setups, which depend on neither the recipients nor the text.
+    pub(crate) fn setups(&self) -> watch::Receiver<Result<(), String>> {
+        self.setups.subscribe()
+    }
+
+    fn setup_failed(&self, error: &StepError, secrets: &SentSecrets) -> Failure {
+        let failure = error.failure(Stage::Setup, secrets);
+        self.setups
+            .send_modify(|it| *it = Err(failure.text.clone()));
+        failure
     }
 
     /// Reuses an idle session or opens a new one.
@@ -152,7 +167,7 @@ impl Sessions {
             Some(connection) => connection,
             None => self.connect().await.map_err(|error| {
                 claim.connection_failed();
-                let failure = error.failure(Stage::Setup, &secrets);
+                let failure = self.setup_failed(&error, &secrets);
                 match error.is_reply() {
                     true => failure,
                     false => Failure::unreachable(failure.text),
@@ -326,8 +341,9 @@ impl Session<'_> {
         }
         if let Err(error) = self.begin(from, to).await {
             self.is_broken = true;
-            return Err(error.failure(Stage::Setup, &self.secrets));
+            return Err(self.pool.setup_failed(&error, &self.secrets));
         }
+        self.pool.setups.send_modify(|it| *it = Ok(()));
         self.complete(to, text).await
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vigilmon_common::account::{Account, Email, Member, MemberRole};
 use vigilmon_common::decide::AgentIssue;
-use vigilmon_common::id::{MonitorId, TokenId};
+use vigilmon_common::id::{MonitorId, ProjectId, TokenId};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
@@ -154,6 +154,7 @@ impl Operator {
     delegate! {
         pub(in crate::api) async fn agent_issues() -> Result<Vec<(MonitorId, AgentIssue)>, CommandError>;
         pub(in crate::api) async fn checkpoint_heartbeats() -> Result<Time, CommandError>;
+        pub(in crate::api) async fn record_smtp_setup(project: ProjectId, result: Result<(), String>);
         pub(in crate::api) async fn checkpoint_uptime() -> Result<(), CommandError>;
     }
 }

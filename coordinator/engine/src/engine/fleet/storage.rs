@@ -179,7 +179,7 @@ impl Handle {
 }
 
 impl ProjectFleet<'_> {
-    async fn set_stage(
+    pub(super) async fn set_stage(
         &mut self,
         ThresholdStatus {
             code,
