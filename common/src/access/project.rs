@@ -15,7 +15,7 @@ mod pattern_budget;
 pub mod quota;
 mod suspension;
 
-pub use suspension::Suspension;
+pub use suspension::{Suspended, Suspension};
 
 /// The name of the project that always exists. Its admins operate the installation.
 pub const DEFAULT_PROJECT: &str = "default";

@@ -731,7 +731,8 @@ fn is_opening(entry: &OutboxEntry) -> bool {
 }
 
 /// Whether an entry is the last notification about its subject.
-fn is_final_notification(entry: &OutboxEntry) -> bool {
+#[must_use]
+pub fn is_final_notification(entry: &OutboxEntry) -> bool {
     entry.event.ends_with(".resolved") || warning::is_last(&entry.event)
 }
 

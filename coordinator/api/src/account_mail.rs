@@ -1,7 +1,8 @@
-//! Emails that carry one-time links: invitations, sign-up and password reset.
+//! Emails to accounts: the one-time links for invitations, sign-up and password reset, and the notice of a
+//! suspension.
 //!
 //! They bypass the outbox, because it would store the links. An email is therefore retried only while
-//! this coordinator leads. The text is fixed, so that a tenant cannot send its own through it.
+//! this coordinator leads. No text comes from a tenant, which could otherwise email anyone.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use lettre::message::header::ContentType;
 use tokio::sync::Semaphore;
 use vigilmon_common::account::{AccountError, Email, MemberRole, link_url};
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
-use vigilmon_common::project::ProjectName;
+use vigilmon_common::project::{ProjectName, Suspension};
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::Handle;
 use vigilmon_engine::smtp::{Sessions, Smtp, message};
@@ -45,13 +46,14 @@ struct Inner {
     connections: Semaphore,
 }
 
-/// The text of an email, without its link.
+/// The parts of an email that are known before its link is created.
 struct Template {
     /// Identifies the email in the log.
     kind: &'static str,
     subject: &'static str,
     introduction: String,
-    lifetime: &'static str,
+    /// How long its link is valid. `None` if it has no link.
+    lifetime: Option<&'static str>,
 }
 
 impl AccountMailer {
@@ -86,7 +88,7 @@ impl AccountMailer {
                 "You are invited to the Vigilmon project \"{project}\" with the {role} role.\n\
                  To join it, open this link:"
             ),
-            lifetime: "7 days",
+            lifetime: Some("7 days"),
         };
         self.enqueue(to, template, async { Ok(Some(secret)) }, || {})
     }
@@ -98,7 +100,7 @@ impl AccountMailer {
             kind: "sign-up",
             subject: "Create your Vigilmon account",
             introduction: "To create your Vigilmon account, open this link:".to_owned(),
-            lifetime: "one hour",
+            lifetime: Some("one hour"),
         };
         let (engine, email) = (self.0.engine.clone(), to.clone());
         let link = async move { engine.create_sign_up_link(email).await };
@@ -114,11 +116,31 @@ impl AccountMailer {
             subject: "Reset your Vigilmon password",
             introduction: "To set a new password for your Vigilmon account, open this link:"
                 .to_owned(),
-            lifetime: "one hour",
+            lifetime: Some("one hour"),
         };
         let (engine, email) = (self.0.engine.clone(), to.clone());
         let link = async move { engine.create_reset_link(email).await };
         self.enqueue(to, template, link, on_failure);
+    }
+
+    /// Emails the notice of a suspension. Returns false if the queue is full.
+    pub fn send_suspension(
+        &self,
+        to: Email,
+        project: &ProjectName,
+        suspension: &Suspension,
+    ) -> bool {
+        let template = Template {
+            kind: "suspension",
+            subject: "Your Vigilmon project is suspended",
+            introduction: format!(
+                "{}\n\nProject: {project}\n{}/projects/{project}/",
+                suspension.notice(),
+                self.0.public_url.trim_end_matches('/'),
+            ),
+            lifetime: None,
+        };
+        self.enqueue(to, template, async { Ok(Some(String::new())) }, || {})
     }
 
     /// `link` yields the link's secret, or `None` if no email is to be sent.
@@ -168,7 +190,10 @@ impl Inner {
                 return Ok(());
             };
             // A content filter may quote the link in its response.
-            let error = failure.text.replace(secret, "…");
+            let error = match template.lifetime {
+                Some(_) => failure.text.replace(secret, "…"),
+                None => failure.text,
+            };
             match delays.next() {
                 Some(delay) if failure.kind != FailureKind::Permanent => {
                     tracing::warn!(kind = template.kind, %to, error, "account email will be retried");
@@ -185,13 +210,14 @@ impl Inner {
     }
 
     fn compose(&self, to: &Address, template: &Template, secret: &str) -> Result<Vec<u8>, String> {
-        let text = format!(
-            "{}\n\n{}\n\nThe link is valid for {} and can be used once.\n\
-             If you did not expect this email, you can ignore it.\n",
-            template.introduction,
-            link_url(&self.public_url, secret),
-            template.lifetime,
-        );
+        let link = template.lifetime.map_or_default(|lifetime| {
+            format!(
+                "\n{}\n\nThe link is valid for {lifetime} and can be used once.\n\
+                 If you did not expect this email, you can ignore it.\n",
+                link_url(&self.public_url, secret),
+            )
+        });
+        let text = format!("{}\n{link}", template.introduction);
         let now = self.engine.clock().now();
         plain_email(&self.from, to, template.subject, text, now)
     }

@@ -101,6 +101,8 @@ impl CustomDomain {
         let path = request.uri().path().trim_start_matches('/');
         let mut visit = PageRequest::new(self.public, Mount::CustomDomain, path, client);
         let mut response = match kuma::parse(path) {
+            // The domain of a suspended project must not serve the dashboard either.
+            _ if !self.pages.0.access.is_public(visit.public.page.id) => not_found(None),
             Some((endpoint, slug)) if slug == visit.public.page.slug.as_str() => {
                 visit.kuma = Some(endpoint);
                 self.pages.respond(visit, request).await

@@ -12,7 +12,7 @@ use vigilmon_model::plural::pluralize;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 
-use super::{Limits, Project};
+use super::{Limits, Project, Suspended};
 
 const DAY: Duration = Duration::from_hours(24);
 const RAISE_LIMIT: &str = "ask an operator for a plan with a higher limit";
@@ -277,13 +277,18 @@ impl Project {
     /// Like [`Self::reserve_emails`], for emails that are not alerts.
     ///
     /// # Errors
-    /// They would use the last fifth of the daily limit.
+    /// They would use the last fifth of the daily limit, or the project is suspended.
     pub fn reserve_bulk_emails(
         &self,
         count: EmailCount,
         emails: u32,
         now: Time,
     ) -> Result<EmailCount, QuotaExceeded> {
+        self.check_active()
+            .map_err(|Suspended { message }| QuotaExceeded {
+                message,
+                hint: Suspended::HINT.to_owned(),
+            })?;
         let sent = count.today(now);
         let is_used_up = |limit: &u32| sent.saturating_add(emails) > limit - limit / 5;
         let Some(limit) = self.limits().mails.filter(is_used_up) else {

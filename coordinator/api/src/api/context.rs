@@ -11,7 +11,7 @@ use http::{HeaderMap, header};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::account::{Account, Email};
 use vigilmon_common::phrase::ONLY_OPERATORS;
-use vigilmon_common::project::{Project, ProjectName};
+use vigilmon_common::project::{Project, ProjectName, Suspended};
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{Actor, Handle};
 use vigilmon_store::backup::automatic::AutoBackups;
@@ -266,9 +266,21 @@ impl Viewer {
         }
     }
 
-    /// The effective role in the selected project. A session can have a lower role than its token.
-    pub const fn role(&self) -> Role {
-        self.grant.role
+    /// The effective role in the selected project. A session can have a lower role than its token, and
+    /// only operators can change a suspended project.
+    pub fn role(&self) -> Role {
+        match self.grant.role {
+            Role::Admin | Role::Editor if self.check_not_suspended().is_err() => Role::Viewer,
+            role => role,
+        }
+    }
+
+    /// Reads the current settings, because a request can be authorized long before its body arrives.
+    fn check_not_suspended(&self) -> Result<(), Suspended> {
+        match self.is_operator() {
+            true => Ok(()),
+            false => self.project_settings().check_active(),
+        }
     }
 
     pub fn project(&self) -> &str {
@@ -343,6 +355,7 @@ impl Viewer {
         if self.has_role(required) {
             return Ok(());
         }
+        self.check_not_suspended()?;
         let needs_operator = required == RequiredRole::Operator && self.role() == Role::Admin;
         let (default, hint) = match required {
             RequiredRole::Viewer => ("read", "use a token with the admin, editor or viewer role"),

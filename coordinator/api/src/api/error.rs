@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use vigilmon_common::problem::Problems;
+use vigilmon_common::project::Suspended;
 use vigilmon_common::redact;
 use vigilmon_engine::engine;
 use vigilmon_engine::engine::{CommandError, Object, Throttled};
@@ -60,6 +61,15 @@ impl ApiError {
             *message = format!("{message}; {hint}");
         }
         self
+    }
+}
+
+impl From<Suspended> for ApiError {
+    fn from(Suspended { message }: Suspended) -> Self {
+        Self::Denied {
+            message,
+            hint: Suspended::HINT,
+        }
     }
 }
 

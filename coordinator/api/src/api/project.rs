@@ -4,12 +4,13 @@
 
 use std::time::Duration;
 
+use vigilmon_common::account::MemberRole;
 use vigilmon_common::duration;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::monitor::draft::{INTERVAL_MAX, INTERVAL_MIN};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::quota::Resource;
-use vigilmon_common::project::{Overrides, Plan, Project, ProjectName};
+use vigilmon_common::project::{Overrides, Plan, Project, ProjectName, Suspension};
 use vigilmon_common::redact::reject_token;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
@@ -19,7 +20,8 @@ use super::page::ByName;
 use super::{Object, Operator, Result, Viewer, error};
 
 /// The fields that an update can change.
-const SETTINGS: &str = "plan, trusted, max_monitors, min_every_seconds, max_mails";
+const SETTINGS: &str =
+    "plan, trusted, max_monitors, min_every_seconds, max_mails, suspension_reason";
 
 pub(crate) async fn list(
     ctx: &Viewer,
@@ -60,18 +62,63 @@ pub(crate) async fn validate_create(
     error::combine_problems(taken, new_project(ctx, &request))
 }
 
-pub(crate) async fn update(
-    ctx: &Operator,
-    request: v1::UpdateProjectRequest,
-) -> Result<v1::Project> {
+pub async fn update(ctx: &Operator, request: v1::UpdateProjectRequest) -> Result<v1::Project> {
     let selected = Operator::try_from(&select(ctx, &request.name)?)?;
+    let suspension = validated_suspension(&request)?;
     let edit = move |stored: &Project| updated(stored, &request);
     selected.update_project(edit).await?;
-    Ok(to_wire(&selected))
+    let mut emailed_admins = Vec::new();
+    match suspension {
+        SuspensionChange::Keep => {}
+        SuspensionChange::Resume => selected.resume_project().await?,
+        SuspensionChange::Suspend(reason) => {
+            selected.suspend_project(reason).await?;
+            emailed_admins = email_suspension(&selected);
+        }
+    }
+    Ok(v1::Project {
+        emailed_admins,
+        ..to_wire(&selected)
+    })
 }
 
 pub(crate) async fn validate_update(_: &Operator, request: v1::UpdateProjectRequest) -> Result<()> {
-    Ok(updated(&Project::default_project(), &request).map(drop)?)
+    validated_suspension(&request).map(drop)
+}
+
+enum SuspensionChange {
+    Keep,
+    Suspend(String),
+    Resume,
+}
+
+/// Validates the whole request, because its parts are committed separately.
+fn validated_suspension(request: &v1::UpdateProjectRequest) -> Result<SuspensionChange> {
+    let others = updated(&Project::default_project(), request).err();
+    let change = match request.suspension_reason() {
+        _ if !masked_fields(request).contains(&"suspension_reason") => Ok(SuspensionChange::Keep),
+        "" => Ok(SuspensionChange::Resume),
+        reason => Suspension::parse_reason(reason).map(SuspensionChange::Suspend),
+    };
+    match others {
+        Some(problems) => Err(error::merge_problems(problems, change).into()),
+        None => Ok(change?),
+    }
+}
+
+/// Emails the project's admins, and returns their addresses.
+fn email_suspension(ctx: &Operator) -> Vec<String> {
+    let project = ctx.project_settings();
+    let Some((mailer, suspension)) = ctx.mailer().zip(project.suspension.as_ref()) else {
+        return Vec::new();
+    };
+    let mut admins = ctx.members_after("", usize::MAX);
+    admins.retain(|it| {
+        it.is_active()
+            && it.role == MemberRole::Admin
+            && mailer.send_suspension(it.email.clone(), &project.name, suspension)
+    });
+    admins.iter().map(|it| it.email.to_string()).collect()
 }
 
 pub(crate) async fn delete(
@@ -136,6 +183,8 @@ fn updated(stored: &Project, request: &v1::UpdateProjectRequest) -> Result<Proje
                 overrides.min_every = min_every(request.min_every_seconds, &mut problems);
             }
             "max_mails" => overrides.mails = request.max_mails,
+            // It has its own commands.
+            "suspension_reason" => {}
             _ => {
                 let message = "contains a field that cannot be updated";
                 problems.add("update_mask", message, format!("use {SETTINGS}"));
@@ -160,6 +209,7 @@ fn masked_fields(request: &v1::UpdateProjectRequest) -> Vec<&str> {
         ("max_monitors", request.max_monitors.is_some()),
         ("min_every_seconds", request.min_every_seconds.is_some()),
         ("max_mails", request.max_mails.is_some()),
+        ("suspension_reason", request.suspension_reason.is_some()),
     ])
     .collect()
 }
@@ -228,5 +278,10 @@ fn to_wire(ctx: &Viewer) -> v1::Project {
         overrides: overridden.map(str::to_owned).collect(),
         usage: quotas.collect(),
         create_time: (!project.id.is_default()).then(|| timestamp(project.created_at)),
+        suspension_reason: project
+            .suspension
+            .as_ref()
+            .map_or_default(|it| it.reason.clone()),
+        emailed_admins: Vec::new(),
     }
 }

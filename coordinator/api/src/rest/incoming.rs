@@ -48,7 +48,9 @@ async fn serve(State(endpoint): State<Arc<Endpoint>>, request: Request) -> Respo
     let sender = match endpoint.access.find(key) {
         Some((sender, true)) => sender,
         previous => {
-            if let Some((sender, _)) = previous.filter(|_| is_submission) {
+            if let Some((sender, _)) =
+                previous.filter(|(it, _)| is_submission && it.check_active().is_ok())
+            {
                 sender.report(Loss::PreviousKey).await;
             }
             return finish(Err(unknown_key()));
@@ -64,6 +66,8 @@ async fn serve(State(endpoint): State<Arc<Endpoint>>, request: Request) -> Respo
             "send alerts with POST or PUT",
         );
         Err(failure.header(ALLOW, "POST, PUT".to_owned()))
+    } else if let Err(suspended) = sender.check_active() {
+        Err(Failure::new(StatusCode::FORBIDDEN, suspended.to_string()))
     } else {
         endpoint.receive(&sender, request).await
     };

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value, json};
 use vigilmon_common::duration;
@@ -22,12 +23,14 @@ pub(crate) enum ProjectCommand {
         vigilmon project add acme --plan free --max-monitors 10\n  \
         vigilmon --project acme token add --role admin")]
     Add(AddArgs),
-    /// Change the plan, limits or trust of a project (operators only)
+    /// Change the plan, limits or trust of a project, or suspend it (operators only)
     ///
     /// Lowering a limit deletes nothing and changes no interval.
     #[command(after_help = "Examples:\n  \
         vigilmon project set acme --plan paid\n  \
-        vigilmon project set acme --max-monitors 250 --min-every 10s")]
+        vigilmon project set acme --max-monitors 250 --min-every 10s\n  \
+        vigilmon project set acme --suspend 'Checks of a site without its consent'\n  \
+        vigilmon project set acme --resume")]
     Set(SetArgs),
     /// List the projects that you can access
     List,
@@ -48,7 +51,7 @@ pub(crate) struct AddArgs {
 #[derive(Args, Debug)]
 #[command(group(
     ArgGroup::new("change")
-        .args(["plan", "max_monitors", "min_every", "max_mails", "trusted", "untrusted"])
+        .args(["plan", "max_monitors", "min_every", "max_mails", "trusted", "untrusted", "suspend", "resume"])
         .multiple(true)
         .required(true)
 ))]
@@ -57,6 +60,12 @@ pub(crate) struct SetArgs {
     name: String,
     #[command(flatten)]
     settings: Settings,
+    /// Stop the project's checks, notifications and status pages. Its users see the reason
+    #[arg(long, value_name = "REASON", value_parser = NonEmptyStringValueParser::new(), conflicts_with = "resume")]
+    suspend: Option<String>,
+    /// End the suspension, and resume the monitors and heartbeats that it paused
+    #[arg(long)]
+    resume: bool,
 }
 
 #[derive(Args, Debug)]
@@ -127,11 +136,13 @@ pub(crate) async fn run(
             }
             Ok(code)
         }
-        ProjectCommand::Set(SetArgs { name, settings }) => {
-            let updated = projects.update_project(settings.update(name)).await;
+        ProjectCommand::Set(args) => {
+            let settings = &args.settings;
+            let updated = projects.update_project(args.request()).await;
             let project = updated.map_err(with_flag_names)?.into_inner();
             let code = done(format, &settings.confirmation(&project), &to_json(&project));
-            for note in settings.consequences(&project) {
+            let emailed = args.suspend.as_ref().map(|_| emailed(&project));
+            for note in settings.consequences(&project).into_iter().chain(emailed) {
                 output::note(&note);
             }
             Ok(code)
@@ -186,6 +197,30 @@ pub(crate) async fn current(client: &Client) -> Result<v1::Project, Failure> {
 
 fn parse_plan(text: &str) -> Result<Plan, &'static str> {
     text.parse().map_err(|_| "use free, paid or unlimited")
+}
+
+impl SetArgs {
+    fn request(&self) -> v1::UpdateProjectRequest {
+        let mut request = self.settings.update(&self.name);
+        request.suspension_reason = self.suspend.clone().or(self.resume.then(String::new));
+        if request.suspension_reason.is_some() {
+            let mask = request.update_mask.get_or_insert_default();
+            mask.paths.push("suspension_reason".to_owned());
+        }
+        request
+    }
+}
+
+/// Who is notified of a suspension.
+fn emailed(project: &v1::Project) -> String {
+    match project.emailed_admins.join(", ").as_str() {
+        "" => format!(
+            "warning: nobody was emailed, which requires an SMTP server and an admin with an \
+             account; notify the users of {} yourself",
+            project.name
+        ),
+        admins => format!("note: an email is being sent to {admins}"),
+    }
 }
 
 impl Settings {
@@ -304,6 +339,7 @@ impl Settings {
             max_monitors: values.max_monitors,
             min_every_seconds: values.min_every_seconds,
             max_mails: values.max_mails,
+            suspension_reason: None,
             update_mask: Some(prost_types::FieldMask { paths }),
         }
     }
@@ -336,7 +372,9 @@ impl Limit {
 
 /// Replaces the name of the request field that differs from its flag.
 fn with_flag_names(status: tonic::Status) -> Failure {
-    Failure::from(status).rename_field("min_every_seconds", "--min-every")
+    Failure::from(status)
+        .rename_field("min_every_seconds", "--min-every")
+        .rename_field("suspension_reason", "--suspend")
 }
 
 async fn list(client: &Client, format: Format) -> Result<u8, Failure> {
@@ -353,10 +391,20 @@ async fn list(client: &Client, format: Format) -> Result<u8, Failure> {
         Format::Json | Format::Yaml => {
             output::data(format, &projects.iter().map(to_json).collect::<Value>());
         }
-        Format::Table => output::table(
-            ["NAME…", "PLAN", "TRUST", "MONITORS", "MIN INTERVAL"],
-            projects.iter().map(row).collect(),
-        ),
+        Format::Table => {
+            output::table(
+                ["NAME…", "PLAN", "TRUST", "MONITORS", "MIN INTERVAL"],
+                projects.iter().map(row).collect(),
+            );
+            for project in &projects {
+                if let Some(reason) = suspension_reason(project) {
+                    output::lines(&format::wrapped(
+                        &format!("{} is suspended: ", project.name),
+                        reason,
+                    ));
+                }
+            }
+        }
     }
     Ok(exit::DONE)
 }
@@ -366,6 +414,8 @@ fn show(project: &v1::Project) {
         summary(project),
         format!("  minimum interval: {}", min_every(project)),
     ];
+    let reason = suspension_reason(project);
+    lines.extend(reason.map_or_default(|it| format::wrapped("  suspension reason: ", it)));
     if !project.overrides.is_empty() {
         let flags: Vec<String> = project.overrides.iter().map(|it| flag(it)).collect();
         lines.push(format!("  plan overridden by: {}", flags.join(", ")));
@@ -397,11 +447,16 @@ fn resource(usage: &v1::ResourceUsage) -> String {
 
 fn summary(project: &v1::Project) -> String {
     format!(
-        "{} ({} plan, {})",
+        "{} ({} plan, {}{})",
         project.name,
         plan(project),
-        trust(project)
+        trust(project),
+        suspension_reason(project).map_or("", |_| ", suspended")
     )
+}
+
+fn suspension_reason(project: &v1::Project) -> Option<&str> {
+    Some(project.suspension_reason.as_str()).filter(|it| !it.is_empty())
 }
 
 fn plan(project: &v1::Project) -> String {
@@ -446,5 +501,6 @@ fn to_json(project: &v1::Project) -> Value {
         "max_monitors": project.max_monitors,
         "min_every_seconds": project.min_every_seconds,
         "max_mails": project.max_mails,
+        "suspension_reason": suspension_reason(project),
     })
 }

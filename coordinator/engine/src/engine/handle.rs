@@ -64,6 +64,7 @@ mod settings;
 mod simulation;
 mod status_pages;
 mod subscribers;
+mod suspension;
 mod uptime;
 
 pub use agent_sessions::SubmittedResults;

@@ -91,6 +91,11 @@ impl Channels for Handle {
         Some(Untrusted { members })
     }
 
+    fn is_suspended(&self, channel: &Channel) -> bool {
+        let project = self.context.projects.get(channel.project);
+        project.settings().suspension.is_some()
+    }
+
     fn email_limit(&self, channel: &Channel) -> Option<u32> {
         let project = self.context.projects.get(channel.project);
         project.settings().limits().mails

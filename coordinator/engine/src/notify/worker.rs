@@ -18,7 +18,7 @@ use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::{
     Attempted, Change, Delivery, DeliveryOutcome, Effects, Failure, FailureKind, Input, Limits,
-    Report,
+    Report, is_final_notification,
 };
 use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntryState, OutboxEntrySubject, Purpose};
 use vigilmon_common::time::Time;
@@ -55,6 +55,10 @@ pub trait Channels: Send + Sync {
     /// The restrictions on a channel, if its project is untrusted.
     fn untrusted(&self, _channel: &Channel) -> Option<Untrusted> {
         None
+    }
+
+    fn is_suspended(&self, _channel: &Channel) -> bool {
+        false
     }
 
     /// The daily email limit of the channel's project, if it has one.
@@ -538,6 +542,13 @@ async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
             disabled: Some(why),
             ..
         }) => Attempted::withheld(format!("the channel is disabled: {why}")),
+        // Resolutions close the alerts of the paused monitors in services such as PagerDuty.
+        Some(channel)
+            if shared.channels.is_suspended(&channel)
+                && !entries.iter().any(is_final_notification) =>
+        {
+            Attempted::withheld("the project is suspended".to_owned())
+        }
         Some(channel) => {
             let is_digest = entries.len() > 1;
             let attempt = Attempt {

@@ -149,6 +149,8 @@ pub const PROJECT_PAGES: &[Page] = pages! {
     Post      "/settings/tokens" settings::tokens::create;
     Post      "/settings/tokens/{id}/revoke" settings::tokens::revoke;
     Get       "/settings/plan" settings::plan::page;
+    Post      "/settings/plan" settings::plan::suspend;
+    Post      "/settings/plan/resume" settings::plan::resume;
     Get       "/settings/audit" settings::audit::page;
     Get       "/settings/diagnostics" settings::diagnostics::page;
     Get       "/settings/all-projects" switcher::page;

@@ -20,7 +20,7 @@ pub(super) mod tokens;
 
 const NAV_ITEM: &str = "settings";
 /// The fields of the forms that use [`FormErrors`].
-const FIELDS: [&str; 14] = [
+const FIELDS: [&str; 15] = [
     "addresses",
     "agent_name",
     "email",
@@ -33,6 +33,7 @@ const FIELDS: [&str; 14] = [
     "smtp_from",
     "smtp_port",
     "smtp_url",
+    "suspension_reason",
     "to",
     "ttl",
 ];

@@ -180,7 +180,7 @@ impl PublicPages {
         // `exists` can wait for a directory, so it runs without the lock that all pages share.
         let all = &inner.cache.rendered;
         let ids = Vec::from_iter(lock(all).keys().copied());
-        for id in ids.into_iter().filter(|id| !inner.access.exists(*id)) {
+        for id in ids.into_iter().filter(|id| !inner.access.is_public(*id)) {
             lock(all).remove(&id);
         }
         lock(all).insert(public.page.id, Arc::clone(&rendered));

@@ -86,6 +86,7 @@ fn operators_manage_projects_and_others_see_only_their_own() {
     let mut expected = json!({
         "name": "beta", "plan": "unlimited", "trusted": false, "monitors": 0,
         "max_monitors": null, "min_every_seconds": null, "max_mails": null,
+        "suspension_reason": null,
     });
     assert_eq!(json(cli, "project create beta"), expected);
     for (flags, changed) in [

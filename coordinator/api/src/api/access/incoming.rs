@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use vigilmon_common::incoming::{Loss, Request};
+use vigilmon_common::project::Suspended;
 
 pub(crate) use vigilmon_engine::engine::IncomingError;
 
@@ -22,6 +23,10 @@ impl IncomingAccess {
 }
 
 impl Sender {
+    pub(crate) fn check_active(&self) -> Result<(), Suspended> {
+        self.0.project().check_active()
+    }
+
     pub(crate) fn parse(&self, body: &Value) -> Option<Request> {
         Request::parse(body, self.0.project().id, self.0.clock().now())
     }

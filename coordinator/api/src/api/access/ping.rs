@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use vigilmon_common::heartbeat::{HeartbeatDraft, is_uuid};
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::project::Suspended;
 use vigilmon_engine::engine::{Actor, CREATED_BY, Key};
 use vigilmon_engine::metrics::{HttpMetrics, PingCounters};
 use vigilmon_store::secret::SecretKey;
@@ -78,6 +79,10 @@ impl PingAccess {
                 message: SlugRejection::UnknownKey.to_string(),
                 hint: String::new(),
             });
+        }
+        if let Err(Suspended { message }) = engine.project().check_active() {
+            let hint = Suspended::HINT.to_owned();
+            return Err(CommandError::Rejected { message, hint });
         }
         let created = engine.create_heartbeat(by, draft, token).await?;
         Ok(PingTarget {

@@ -38,24 +38,24 @@ impl StatusPageAccess {
         PagePasswordAccess::new(self.engine().clone(), key, http_connections)
     }
 
-    /// Finds a page of any project by ID or slug.
+    /// Finds a page by ID or slug, in any project that is not suspended.
     pub fn find(&self, reference: &str) -> Option<Arc<PublicPage>> {
         let by_id = reference.parse().ok().map(Key::StatusPage);
         let mut keys = by_id.into_iter().chain([Key::Slug(reference.to_owned())]);
-        keys.find_map(|key| self.engine().in_owner_of(&key).status_page(reference).ok())
+        keys.find_map(|key| self.active_owner_of(&key)?.status_page(reference).ok())
     }
 
-    /// Finds a page of any project by its custom domain.
+    /// Finds a page of any project by its custom domain. Serve it only if it [is public](Self::is_public).
     pub fn find_by_host(&self, host: &str) -> Option<Arc<PublicPage>> {
         let engine = self.engine().in_owner_of(&Key::host(host));
         let directory = engine.directory().read();
         directory.status_page_of_host(host).cloned()
     }
 
-    pub fn exists(&self, id: StatusPageId) -> bool {
-        let engine = self.engine().in_owner_of(&Key::StatusPage(id));
-        let directory = engine.directory().read();
-        directory.status_pages().contains_key(&id)
+    /// Whether the page exists, and its project is not suspended.
+    pub fn is_public(&self, id: StatusPageId) -> bool {
+        let engine = self.active_owner_of(&Key::StatusPage(id));
+        engine.is_some_and(|it| it.directory().read().status_pages().contains_key(&id))
     }
 
     /// The page's website and footer, and the details of its posts.
@@ -147,6 +147,10 @@ impl StatusPageAccess {
         let subscribers = directory.subscribers(public.page.id);
         let subscriber = subscribers.find_by_link(token, self.clock().now())?;
         Some((subscriber.number, subscriber.state))
+    }
+
+    fn active_owner_of(&self, key: &Key) -> Option<Handle> {
+        Some(self.engine().in_owner_of(key)).filter(|it| it.project().suspension.is_none())
     }
 
     fn project_of(&self, public: &PublicPage) -> Handle {

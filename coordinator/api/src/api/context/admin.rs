@@ -134,6 +134,8 @@ impl Operator {
         change_settings(
             revise: impl FnOnce(&StoredSettings) -> Result<Revision, Problems> + Send + 'static
         ) -> u64;
+        suspend_project(reason: String) -> ();
+        resume_project() -> ();
         remove_project(force: bool) -> ();
     }
 

@@ -114,6 +114,10 @@ fn describe(project: &Project) -> String {
             .min_every
             .map(|min| format!("min interval {}", duration::format(min))),
         overrides.mails.map(|max| format!("max emails {max}")),
+        project
+            .suspension
+            .as_ref()
+            .map(|it| format!("suspended: {}", it.reason)),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }

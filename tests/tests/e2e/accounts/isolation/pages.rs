@@ -122,7 +122,11 @@ pub(super) fn request_all(visitor: &Visitor, fixture: &IsolationFixture) -> Vec<
                 _ if ["/settings/diagnostics", "/settings/server"].contains(&path.as_str()) => {
                     &[403]
                 }
-                (_, true) if path == "/settings/all-projects" => &[403],
+                (_, true)
+                    if path == "/settings/all-projects" || path.starts_with("/settings/plan") =>
+                {
+                    &[403]
+                }
                 (true, _) => &[404],
                 (false, true) => &[200, 201, 303, 404, 422],
                 (false, false) => &[200, 303],

@@ -47,7 +47,11 @@ fn the_settings_projects_and_incidents_are_complete() {
             recorded["export_with_secrets"]
         );
         assert_eq!(ok(&cli, "--project acme export"), recorded["acme_export"]);
-        assert_eq!(json(&cli, "project list"), recorded["projects"]);
+        let mut projects = recorded["projects"].clone();
+        for project in projects.as_array_mut().unwrap() {
+            project["suspension_reason"] = serde_json::Value::Null;
+        }
+        assert_eq!(json(&cli, "project list"), projects);
         assert_same_objects(&recorded["heartbeats"], &cli.rows(&["heartbeat", "list"]));
         assert_same_objects(&recorded["incidents"], &cli.rows(&["incident", "list"]));
         ok(&cli, "channel test mail");
