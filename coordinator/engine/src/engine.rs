@@ -22,6 +22,7 @@ mod context;
 mod dependencies;
 mod directory;
 mod dispatch;
+mod erasures;
 mod events;
 mod fleet;
 mod handle;

@@ -23,6 +23,7 @@
 mod blocks;
 mod changes;
 mod compaction;
+mod erasure;
 mod events;
 mod export;
 mod incidents;

@@ -24,6 +24,7 @@ use super::accounts::SharedAccounts;
 use super::applied::AppliedWatermark;
 use super::dependencies::Ancestors;
 use super::dispatch::Dispatch;
+use super::erasures::Erasures;
 use super::events::Events;
 use super::mailings::SharedMailings;
 use super::older_uptime_marks::OlderUptimeMarksCache;
@@ -122,6 +123,7 @@ pub(crate) struct EngineContext {
     /// The stored server settings, as last committed.
     pub(crate) settings: watch::Sender<Arc<StoredSettings>>,
     pub(crate) smtp_failures: Arc<tokio::sync::Mutex<SmtpFailures>>,
+    pub(crate) erasures: Erasures,
     pub(crate) events: Events,
     /// Signaled periodically while any channel has a report.
     pub(crate) has_reports: Arc<Notify>,

@@ -17,7 +17,7 @@ use vigilmon_common::uptime::retention::{HOLD, RetentionClock};
 use vigilmon_store::RAW_RETENTION;
 
 use super::context::EngineContext;
-use super::{archive, changes, maintenance};
+use super::{archive, changes, erasures, maintenance};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// Sweeps between two compactions. Each writes a block per monitor, so more frequent ones would write
@@ -153,6 +153,8 @@ async fn maintain_tables(
     changes::expire(context, sweeps.is_multiple_of(SWEEPS_PER_EXPIRY), trusted).await?;
     let history = &context.stores.history;
     if sweeps.is_multiple_of(SWEEPS_PER_EXPIRY) {
+        // Retention may delete the audit entries that an erasure reads.
+        erasures::run(context, trusted).await?;
         history.expire(periods, trusted).await?;
         let projects = context.projects.all().into_iter().map(|project| project.id);
         history.forget_other_projects(projects.collect()).await?;

@@ -32,6 +32,7 @@ use super::command::owner_of;
 use super::context::{EngineContext, Notifier, OutboxIds};
 use super::dependencies::Ancestors;
 use super::dispatch::Dispatch;
+use super::erasures::Erasures;
 use super::events::Events;
 use super::fleet::assign::Assignments;
 use super::fleet::{Fleet, MAILBOX as FLEET_MAILBOX, stored_quarantines};
@@ -300,6 +301,7 @@ fn build_context(
         accounts: projects.accounts(),
         projects,
         mailings: SharedMailings::load(state),
+        erasures: Erasures::load(&state.erasures),
         events: Events::new(state.commit),
         outvoted: Default::default(),
         ancestors: Ancestors::load(state.incidents.values()),

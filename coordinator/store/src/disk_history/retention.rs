@@ -16,7 +16,7 @@ use crate::tables::{Put, Table, Tables};
 use crate::{AssignmentSpan, HistoryRecord, StoreError, record};
 
 /// The most entries that one write deletes.
-const BATCH_MAX: usize = 1000;
+pub(super) const BATCH_MAX: usize = 1000;
 
 impl HistoryStore {
     /// Deletes the records that are older than their retention period.
@@ -100,9 +100,11 @@ fn expire_batch(
         } else if puts.len() >= BATCH_MAX {
             next = Some(key.to_vec());
         } else if table == Table::Incidents
-            && let Ok(incident) = record::decode(value)
+            && let Ok(incident) = record::decode::<Incident>(value)
         {
-            puts.extend(incident_deletions(incident, now));
+            if incident.resolved_at < Some(now - INCIDENTS_RECENT) {
+                puts.extend(incident_deletions(incident));
+            }
             return Ok(Continue(()));
         } else {
             puts.push((table, key.to_vec(), None));
@@ -114,11 +116,8 @@ fn expire_batch(
     Ok(next)
 }
 
-/// Deletes an incident and its index entry, unless it was resolved recently. Its outages remain.
-fn incident_deletions(incident: Incident, now: Time) -> Vec<Put> {
-    if incident.resolved_at >= Some(now - INCIDENTS_RECENT) {
-        return Vec::new();
-    }
+/// Deletes an incident and its index entry. Its outages remain.
+pub(super) fn incident_deletions(incident: Incident) -> Vec<Put> {
     let puts = puts_of(&HistoryRecord::Incident(Box::new(incident))).into_iter();
     let own = puts.filter(|(table, ..)| *table != Table::Marks);
     own.map(|(table, key, _)| (table, key, None)).collect()

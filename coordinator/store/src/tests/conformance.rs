@@ -1,6 +1,7 @@
 //! The conformance suite: every backend must return the same results, before and after reopening.
 
 mod clocks;
+mod erasure;
 mod history;
 mod mailings;
 mod marks;

@@ -2,18 +2,20 @@
 //!
 //! The owners of its monitors, heartbeats and incoming alerts release them first, so that no other task writes
 //! the project's records afterwards. One commit then deletes all records. A crash before that commit leaves
-//! the project intact, except that its open incidents were closed and must open again.
+//! the project intact, except that its open incidents were closed and must open again. The janitor
+//! [erases its history](crate::engine::erasures) later.
 
 use std::sync::Arc;
 
-use vigilmon_common::id::AgentId;
+use vigilmon_common::id::{AgentId, ChannelId};
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::plural::pluralize;
 use vigilmon_common::session::messages::CloseReason;
 use vigilmon_common::time::Time;
-use vigilmon_store::Change;
+use vigilmon_store::undo::ObjectKind;
+use vigilmon_store::{Change, Erasure};
 
 use super::system::counter_key;
 use super::{Failure, ProjectFleet};
@@ -54,6 +56,8 @@ impl ProjectFleet<'_> {
         let ids: Vec<_> = monitors.iter().map(|monitor| monitor.id).collect();
         let reassigned = self.assignments.reassign([], &ids, now);
         let mut changes = deletions(&self.directory.read());
+        let erasure = erasure(&self.directory.read(), now);
+        changes.extend(erasure.clone().map(Change::PutErasure));
         let members = self.context.accounts.read().remove_project(self.project.id);
         changes.extend(members.iter().cloned().map(Change::Account));
         changes.extend(self.take_incidents());
@@ -76,6 +80,9 @@ impl ProjectFleet<'_> {
 
         self.context.projects.remove(&self.project);
         self.context.accounts.apply(members);
+        if let Some(erasure) = erasure {
+            self.context.erasures.add(erasure);
+        }
         self.announce(reassigned).await;
         for &agent in &agents {
             self.context.dispatch.close(agent, CloseReason::Revoked);
@@ -157,6 +164,16 @@ impl ProjectFleet<'_> {
         changes.extend(incidents.iter().map(|it| Change::RemoveIncident(it.id)));
         changes
     }
+}
+
+fn erasure(directory: &Directory, now: Time) -> Option<Erasure> {
+    let removed = directory
+        .removals()
+        .iter()
+        .filter(|it| it.kind == ObjectKind::Channel);
+    let removed = removed.map(|it| ChannelId::from_bytes(it.id));
+    let channels = directory.channels().keys().copied().chain(removed);
+    Erasure::new(directory.project(), channels.collect(), now)
 }
 
 /// The changes that delete a project and all resources in its directory.
