@@ -28,7 +28,9 @@ pub mod subscriber;
 
 pub use appearance::{Accent, LOGO_MAX, Language, Logo, LogoKind};
 pub use component::Component;
-pub use draft::{ENTRIES_MAX, EntryParts, StatusPageDraft, ValidationContext, host_taken};
+pub use draft::{
+    ENTRIES_MAX, EntryParts, StatusPageDraft, ValidationContext, host_taken, parse_footer,
+};
 pub use links::{Text, parts};
 pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};
 pub use post::post_text;

@@ -120,14 +120,7 @@ impl StatusPageDraft {
             let example = "use a URL such as https://www.example.com";
             check_link("website", website, example, &mut problems);
         }
-        let footer = self.footer.as_deref().and_then(non_empty);
-        let footer = footer.map(|text| public_text(text, FOOTER_MAX));
-        ok_or_record(
-            "footer",
-            footer,
-            "enter at most 1,000 characters",
-            &mut problems,
-        );
+        parse_footer(self.footer.as_deref().unwrap_or_default(), &mut problems);
         let notify_after = self.notify_after.unwrap_or(NOTIFY_AFTER_DEFAULT);
         if notify_after > NOTIFY_AFTER_MAX {
             let message = format!("{} is too long", duration::format(notify_after));
@@ -282,6 +275,12 @@ pub fn host_taken<'a>(
         remedy: "use a different domain for each page".to_owned(),
         dangling: false,
     })
+}
+
+/// Validates a footer, which may be empty.
+pub fn parse_footer(text: &str, problems: &mut Problems) -> String {
+    let footer = non_empty(text).map(|text| public_text(text, FOOTER_MAX));
+    ok_or_record("footer", footer, "enter at most 1,000 characters", problems).unwrap_or_default()
 }
 
 fn entry(

@@ -7,6 +7,7 @@ use vigilmon_common::notify::channel::Sealed;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::server_settings::{StoredSettings, StoredSmtp, parse_public_url};
+use vigilmon_common::status_page::parse_footer;
 use vigilmon_store::secret::SecretKey;
 
 use crate::smtp::{CaCertificates, Hello, Sessions, Smtp, URL_FIELD};
@@ -42,6 +43,7 @@ pub struct Effective {
     pub addresses: AddressPolicy,
     pub private_networks: bool,
     pub sign_up: bool,
+    pub footer: String,
     /// See [`StoredSettings::operator_origin`].
     pub operator_origin: Option<Url>,
 }
@@ -54,6 +56,7 @@ pub struct Edit {
     pub smtp_from: Option<String>,
     pub private_networks: Option<bool>,
     pub sign_up: Option<bool>,
+    pub footer: Option<String>,
     /// The origin of the browser that requests the change.
     pub origin: Option<Url>,
 }
@@ -139,6 +142,9 @@ impl Configured {
             let message = "requires an SMTP server to verify email addresses";
             problems.add("sign_up", message, "set an SMTP server, or disable sign-up");
         }
+        if let Some(footer) = &edit.footer {
+            settings.footer = parse_footer(footer, &mut problems);
+        }
         settings.operator_origin = edit.origin.or(settings.operator_origin);
         let detail = difference(&before, &self.resolve(&settings, key));
         problems.or(Revision { settings, detail })
@@ -168,6 +174,7 @@ impl Configured {
             smtp,
             private_networks: !addresses.allowed().is_empty(),
             addresses,
+            footer: stored.footer.clone(),
             operator_origin: stored.operator_origin.clone(),
         }
     }
@@ -310,6 +317,9 @@ fn difference(before: &Effective, after: &Effective) -> String {
         && old.password() != new.password()
     {
         parts.push("SMTP password changed".to_owned());
+    }
+    if after.footer != before.footer {
+        parts.push("footer changed".to_owned());
     }
     if let Some(origin) = &after.operator_origin
         && after.operator_origin != before.operator_origin

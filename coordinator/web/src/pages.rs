@@ -31,7 +31,8 @@ use vigilmon_api::api::access::ack::AckAccess;
 use vigilmon_api::api::access::feed::FeedAccess;
 use vigilmon_api::api::access::oidc::OidcAccess;
 use vigilmon_api::api::access::session::SessionAccess;
-use vigilmon_api::api::{ApiError, Gateway, RequiredRole, Viewer};
+use vigilmon_api::api::{ApiError, Gateway, RequiredRole, ServerSettings, Viewer};
+use vigilmon_api::markdown::Markdown;
 use vigilmon_common::project::Project;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::random;
@@ -117,6 +118,12 @@ pub(crate) struct PagesState {
 impl PagesState {
     const fn has_sso(&self) -> bool {
         self.oidc.is_some()
+    }
+
+    /// The operator's text for the bottom of the dashboard and the account pages.
+    fn footer(&self) -> Markdown {
+        let settings = self.gateway.server_settings();
+        Markdown::parse(&settings.map_or_default(ServerSettings::footer))
     }
 }
 
@@ -276,6 +283,7 @@ struct Frame {
     down: usize,
     /// The change marker at the time of rendering.
     mark: String,
+    footer: Markdown,
 }
 
 impl Frame {
@@ -303,6 +311,7 @@ impl Frame {
             heartbeats,
             down: live::down_count(ctx),
             mark,
+            footer: pages.footer(),
         }
     }
 

@@ -91,6 +91,11 @@ impl ServerSettings {
         self.current().private_networks
     }
 
+    /// Markdown for the bottom of the dashboard and the account pages.
+    pub fn footer(&self) -> String {
+        self.current().footer.clone()
+    }
+
     /// An origin at which the dashboard works in addition to the public URL.
     pub fn operator_origin(&self) -> Option<Url> {
         self.current().operator_origin.clone()

@@ -91,6 +91,7 @@ fn edit(request: v1::UpdateSettingsRequest, origin: Option<Url>) -> Edit {
         smtp_from: request.smtp_from,
         private_networks: request.private_networks,
         sign_up: request.sign_up,
+        footer: request.footer,
         origin,
     }
 }
@@ -104,6 +105,7 @@ fn to_wire(settings: &ServerSettings, effective: &Effective) -> v1::Settings {
         smtp_from,
         private_networks: effective.private_networks,
         sign_up: effective.sign_up,
+        footer: effective.footer.clone(),
         allowed_networks: allowed.map(ToString::to_string).collect(),
         locked: settings.locked().map(str::to_owned).collect(),
         warnings: blocked_channels::warnings(&settings.blocked_channels()),

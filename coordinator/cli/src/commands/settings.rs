@@ -51,6 +51,9 @@ pub(crate) struct SetArgs {
     /// Let visitors create an account and a project; requires an SMTP server
     #[arg(long, value_name = "BOOL", value_parser = parse_bool, num_args = 0..=1, default_missing_value = "true")]
     sign_up: Option<bool>,
+    /// Markdown below the dashboard and the public sign-in page, or "" for none
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    footer: Option<String>,
 }
 
 /// Runs the command, and returns the exit code.
@@ -92,6 +95,7 @@ fn request(args: &SetArgs) -> Result<v1::UpdateSettingsRequest, Failure> {
         smtp_from: args.smtp_from.clone(),
         private_networks: args.private_networks,
         sign_up: args.sign_up,
+        footer: args.footer.clone(),
     })
 }
 
@@ -103,6 +107,7 @@ fn print(settings: &v1::Settings, format: Format) {
             "smtp_from": settings.smtp_from,
             "private_networks": settings.private_networks,
             "sign_up": settings.sign_up,
+            "footer": settings.footer,
             "allowed_networks": settings.allowed_networks,
             "locked": settings.locked,
         });
@@ -119,6 +124,7 @@ fn print(settings: &v1::Settings, format: Format) {
         ("smtp_from", settings.smtp_from.clone()),
         ("private_networks", networks),
         ("sign_up", settings.sign_up.to_string()),
+        ("footer", settings.footer.clone()),
     ];
     let row = |(field, value): (&str, String)| {
         let locked = if is_locked(field) { "yes" } else { "no" };

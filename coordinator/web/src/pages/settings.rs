@@ -20,10 +20,11 @@ pub(super) mod tokens;
 
 const NAV_ITEM: &str = "settings";
 /// The fields of the forms that use [`FormErrors`].
-const FIELDS: [&str; 15] = [
+const FIELDS: [&str; 16] = [
     "addresses",
     "agent_name",
     "email",
+    "footer",
     "label",
     "public_url",
     "region",

@@ -9,6 +9,7 @@ use axum::response::Response;
 use axum::routing::get;
 use serde::Deserialize;
 use vigilmon_api::api::access::account::SignedIn;
+use vigilmon_api::markdown::Markdown;
 use vigilmon_common::account::MemberRole;
 use vigilmon_common::public_url::BasePath;
 
@@ -90,6 +91,7 @@ struct Changed {
 #[template(path = "pages/auth/account/overview.html")]
 struct OverviewPage<'a> {
     base: &'a BasePath,
+    footer: Markdown,
     email: &'a str,
     notice: &'a str,
     projects: Vec<(Link, &'static str)>,
@@ -117,6 +119,7 @@ async fn overview(
     let is_current = |identity| pages.oidc.as_ref().is_none_or(|it| it.is_current(identity));
     let page = OverviewPage {
         base: &pages.base,
+        footer: pages.footer(),
         email: account.email.as_str(),
         notice: match (query.changed.as_str(), account.totp.is_some()) {
             ("password", _) => "Password changed. Your other sessions have ended.",

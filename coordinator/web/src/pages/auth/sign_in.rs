@@ -16,6 +16,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use vigilmon_api::api::access::account::{LinkRequest, Rejection, Rejections};
 use vigilmon_api::api::access::session::TokenRejected;
+use vigilmon_api::markdown::Markdown;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_common::web_session::{LinkRejection, SESSION_FOR};
 
@@ -50,6 +51,7 @@ pub(crate) struct Fields {
 #[template(path = "pages/auth/sign_in.html")]
 struct TokenPage<'a> {
     base: &'a BasePath,
+    footer: Markdown,
     to: &'a str,
     problem: &'a str,
 }
@@ -58,6 +60,7 @@ struct TokenPage<'a> {
 #[template(path = "pages/auth/account/sign_in.html")]
 struct AccountPage<'a> {
     base: &'a BasePath,
+    footer: Markdown,
     to: &'a str,
     problem: &'a str,
     form: &'a AccountForm<'a>,
@@ -160,7 +163,7 @@ pub(crate) async fn link(
         project.name
     );
     let action = format!("/sign-in/{link}");
-    AccountForm::new(base, &action, &[], "Sign in", Rejections::default())
+    AccountForm::new(&pages, &action, &[], "Sign in", Rejections::default())
         .hidden("to", to)
         .page("Sign in", &text, &[Link::new("/", "Cancel")])
 }
@@ -251,14 +254,20 @@ pub(crate) fn form(
 ) -> Response {
     let base = &pages.base;
     if !offers_accounts(pages) {
-        return render(&TokenPage { base, to, problem });
+        return render(&TokenPage {
+            base,
+            footer: pages.footer(),
+            to,
+            problem,
+        });
     }
     let inputs = [Input::Email(email), Input::CurrentPassword];
-    let form = AccountForm::new(base, "/sign-in", &inputs, "Sign in", rejections)
+    let form = AccountForm::new(pages, "/sign-in", &inputs, "Sign in", rejections)
         .hidden("to", to)
         .autofocus(problem.is_empty());
     form.respond(&AccountPage {
         base,
+        footer: pages.footer(),
         to,
         problem,
         form: &form,

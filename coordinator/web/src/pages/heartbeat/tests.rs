@@ -111,6 +111,7 @@ pub(super) fn frame(may_act: bool) -> Frame {
         heartbeats: [1, 0, 0, 1, 0],
         down: 0,
         mark: String::new(),
+        footer: vigilmon_api::markdown::Markdown::parse(""),
     }
 }
 

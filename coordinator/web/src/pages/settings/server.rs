@@ -45,6 +45,7 @@ pub(crate) struct Input {
     /// Whether to send a test email after saving.
     test: bool,
     sign_up: bool,
+    footer: String,
 }
 
 #[derive(Template)]
@@ -70,6 +71,7 @@ impl ServerPage {
             smtp_from: current.smtp_from.clone(),
             to: ctx.email().map(ToString::to_string).unwrap_or_default(),
             sign_up: current.sign_up,
+            footer: current.footer.clone(),
             ..Input::default()
         };
         if let Some(server) = settings::smtp_server(ctx) {
@@ -122,6 +124,7 @@ impl ServerPage {
             smtp_url,
             private_networks: is_editable("private_networks").then_some(input.private_networks),
             sign_up: is_editable("sign_up").then_some(input.sign_up),
+            footer: Some(input.footer.clone()),
         }
     }
 }

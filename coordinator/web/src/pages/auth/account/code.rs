@@ -46,13 +46,7 @@ fn form(pages: &Pages, to: &str, rejections: Rejections) -> Response {
     let text = "Enter the 6-digit code from your authenticator app. If you have lost access to it, \
                 ask the operator of this installation to reset your account.";
     let back = Link::new(&sign_in_path(to), "Back to sign-in");
-    AccountForm::new(
-        &pages.base,
-        "/sign-in",
-        &[Input::Code],
-        "Sign in",
-        rejections,
-    )
-    .hidden("to", to)
-    .page("Two-factor authentication", text, &[back])
+    AccountForm::new(pages, "/sign-in", &[Input::Code], "Sign in", rejections)
+        .hidden("to", to)
+        .page("Two-factor authentication", text, &[back])
 }

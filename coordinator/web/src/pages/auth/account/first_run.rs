@@ -107,10 +107,12 @@ fn form(
     inputs.retain(|input| is_editable(settings, input.name()));
     let text = "Create the operator's account, which has full access to this installation.";
     let links = [Link::new("/sign-in", "Sign in with an API token instead")];
-    let (base, action) = (&pages.base, "/account/setup");
-    AccountForm::new(base, action, &inputs, "Create account", rejections).page(
-        "Set up Vigilmon",
-        text,
-        &links,
+    AccountForm::new(
+        pages,
+        "/account/setup",
+        &inputs,
+        "Create account",
+        rejections,
     )
+    .page("Set up Vigilmon", text, &links)
 }

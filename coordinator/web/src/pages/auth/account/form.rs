@@ -7,11 +7,12 @@ use axum::http::header::RETRY_AFTER;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{Html, IntoResponse, Response};
 use vigilmon_api::api::access::account::{Rejection, Rejections};
+use vigilmon_api::markdown::Markdown;
 use vigilmon_common::account::AccountError;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_common::sign_in::password::{LENGTH_MAX, LENGTH_MIN};
 
-use crate::pages::plain_error;
+use crate::pages::{Pages, plain_error};
 use crate::response::CloseWhenBusy;
 
 const BUSY_RETRY_AFTER: Duration = Duration::from_secs(5);
@@ -143,7 +144,7 @@ impl Input<'_> {
 #[derive(Template)]
 #[template(path = "pages/auth/account/form.html")]
 pub(crate) struct AccountForm<'a> {
-    base: &'a BasePath,
+    pages: &'a Pages,
     action: &'a str,
     inputs: Vec<Input<'a>>,
     submit: &'a str,
@@ -156,14 +157,14 @@ pub(crate) struct AccountForm<'a> {
 
 impl<'a> AccountForm<'a> {
     pub(crate) fn new(
-        base: &'a BasePath,
+        pages: &'a Pages,
         action: &'a str,
         inputs: &[Input<'a>],
         submit: &'a str,
         rejections: Rejections,
     ) -> Self {
         Self {
-            base,
+            pages,
             action,
             inputs: inputs.to_vec(),
             submit,
@@ -223,7 +224,8 @@ impl<'a> AccountForm<'a> {
     /// Renders a page that consists of this form, a paragraph above it and links below it.
     pub(crate) fn page(&self, title: &str, text: &str, links: &[Link]) -> Response {
         self.respond(&SimplePage {
-            base: self.base,
+            base: &self.pages.base,
+            footer: self.pages.footer(),
             title,
             text,
             form: Some(self),
@@ -252,6 +254,7 @@ impl<'a> AccountForm<'a> {
 #[template(path = "pages/auth/account/simple.html")]
 struct SimplePage<'a> {
     base: &'a BasePath,
+    footer: Markdown,
     title: &'a str,
     text: &'a str,
     form: Option<&'a AccountForm<'a>>,
@@ -259,9 +262,10 @@ struct SimplePage<'a> {
 }
 
 /// A page without a form.
-pub(super) fn message(base: &BasePath, title: &str, text: &str, links: &[Link]) -> Response {
+pub(super) fn message(pages: &Pages, title: &str, text: &str, links: &[Link]) -> Response {
     render(&SimplePage {
-        base,
+        base: &pages.base,
+        footer: pages.footer(),
         title,
         text,
         form: None,

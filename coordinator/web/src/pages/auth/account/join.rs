@@ -89,7 +89,7 @@ fn form(
     let Some(target) = pages.accounts.link(link) else {
         return invalid_link();
     };
-    let (base, path) = (&pages.base, format!("/account/join/{link}"));
+    let path = format!("/account/join/{link}");
     let password = Input::NewPassword("password");
     match target {
         LinkTarget::Invitation {
@@ -112,7 +112,7 @@ fn form(
         LinkTarget::SignUp { email } => {
             let text = format!("Choose a password for {email}, and a name for your project.");
             let inputs = [password, Input::Project(project_name)];
-            AccountForm::new(base, &path, &inputs, "Create account", rejections)
+            AccountForm::new(pages, &path, &inputs, "Create account", rejections)
                 .username(email.as_str())
                 .page("Create your account", &text, &[])
         }
@@ -121,7 +121,7 @@ fn form(
             let sso = format!("/account/oidc?reset={link}");
             let sso = (pages.has_sso() && pages.accounts.is_operator_reset(link))
                 .then(|| Link::new(&sso, "Use single sign-on instead"));
-            AccountForm::new(base, &path, &[password], "Set password", rejections)
+            AccountForm::new(pages, &path, &[password], "Set password", rejections)
                 .username(email.as_str())
                 .page("Reset your password", &text, sso.as_slice())
         }
@@ -143,31 +143,31 @@ impl Invitation {
             .has_sso()
             .then(|| Link::new(&sso, "Join with single sign-on"));
         let inputs = [Input::NewPassword("password")];
-        AccountForm::new(&pages.base, &self.path, &inputs, "Join", rejections)
+        AccountForm::new(pages, &self.path, &inputs, "Join", rejections)
             .username(self.email.as_str())
             .page(&self.title, &text, sso.as_slice())
     }
 
     /// An invitation never sets the password of an existing account. Its owner must sign in.
     fn for_account(&self, pages: &Pages, headers: &HeaderMap, rejections: Rejections) -> Response {
-        let (base, title) = (&pages.base, &self.title);
+        let title = &self.title;
         let current = signed_in(pages, headers);
         if current
             .as_ref()
             .is_some_and(|it| it.account.email == self.email)
         {
-            let form = AccountForm::new(base, &self.path, &[], "Join", rejections);
+            let form = AccountForm::new(pages, &self.path, &[], "Join", rejections);
             return form.page(title, &self.text("Select Join to accept."), &[]);
         }
         if current.is_some() || user(pages, headers).is_some() {
             let text = self.text("You are signed in as someone else. Switch accounts to join.");
             let action = format!("/sign-out{}", sign_in::return_query(&self.path));
-            let form = AccountForm::new(base, &action, &[], "Sign out", rejections);
+            let form = AccountForm::new(pages, &action, &[], "Sign out", rejections);
             return form.page(title, &text, &[]);
         }
         let text = self.text("This address already has an account. Sign in, then select Join.");
         message(
-            base,
+            pages,
             title,
             &text,
             &[Link::new(&sign_in_path(&self.path), "Sign in")],

@@ -39,7 +39,7 @@ fn form(pages: &Pages, user: &SignedIn, rejections: Rejections) -> Response {
     let text = "Enter your current password and a new one. Your other sessions will end.";
     let inputs = [Input::CurrentPassword, Input::NewPassword("new")];
     AccountForm::new(
-        &pages.base,
+        pages,
         "/account/password",
         &inputs,
         "Change password",
@@ -66,7 +66,7 @@ pub(super) fn no_password(pages: &Pages, user: &SignedIn, rejections: &Rejection
         "You sign in with single sign-on, so your identity provider manages your password and \
          two-factor authentication. To also sign in with a password, {remedy}."
     );
-    let mut response = message(&pages.base, "This account has no password", &text, &links);
+    let mut response = message(pages, "This account has no password", &text, &links);
     if !rejections.as_slice().is_empty() {
         *response.status_mut() = StatusCode::UNPROCESSABLE_ENTITY;
     }

@@ -74,7 +74,7 @@ impl LinkPage {
         }
         let back = Link::new("/sign-in", "Back to sign-in");
         AccountForm::new(
-            &pages.base,
+            pages,
             self.path,
             &[Input::Email(email)],
             self.submit,
@@ -104,7 +104,7 @@ impl LinkPage {
             self.sent
         );
         let back = Link::new("/sign-in", "Back to sign-in");
-        let page = message(&pages.base, "Check your email", &text, &[back]);
+        let page = message(pages, "Check your email", &text, &[back]);
         (Extension(CloseWhenBusy), page).into_response()
     }
 

@@ -84,7 +84,7 @@ fn form(pages: &Pages, email: &str, rejections: Rejections) -> Response {
                 invite other users. API tokens and sign-in links keep working.";
     let inputs = [Input::Email(email), Input::NewPassword("password")];
     AccountForm::new(
-        &pages.base,
+        pages,
         "/account/setup",
         &inputs,
         "Create account",

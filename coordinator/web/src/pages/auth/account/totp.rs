@@ -7,6 +7,7 @@ use axum::response::Response;
 use qrcodegen::{QrCode, QrCodeEcc};
 use serde::Deserialize;
 use vigilmon_api::api::access::account::{Rejections, SignedIn};
+use vigilmon_api::markdown::Markdown;
 use vigilmon_common::public_url::BasePath;
 
 use super::form::{AccountForm, Input, Link};
@@ -29,6 +30,7 @@ pub(super) struct Fields {
 #[template(path = "pages/auth/account/totp.html")]
 struct EnablePage<'a> {
     base: &'a BasePath,
+    footer: Markdown,
     qr: Option<Qr>,
     uri: &'a str,
     key: &'a str,
@@ -87,7 +89,7 @@ fn form(pages: &Pages, user: &SignedIn, rejections: Rejections) -> Response {
     // On a small screen, focusing the first field would scroll the QR code out of view.
     let autofocus = is_enabled || !rejections.as_slice().is_empty();
     let inputs = [Input::Code, Input::CurrentPassword];
-    let form = AccountForm::new(base, "/account/totp", &inputs, submit, rejections)
+    let form = AccountForm::new(pages, "/account/totp", &inputs, submit, rejections)
         .hidden("action", action)
         .username(user.account.email.as_str())
         .autofocus(autofocus);
@@ -100,6 +102,7 @@ fn form(pages: &Pages, user: &SignedIn, rejections: Rejections) -> Response {
     let (uri, key) = pages.accounts.proposed_totp(user);
     form.respond(&EnablePage {
         base,
+        footer: pages.footer(),
         qr: Qr::encode(&uri),
         uri: &uri,
         key: &key,
