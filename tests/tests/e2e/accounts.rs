@@ -1,5 +1,6 @@
 //! Users, tokens, projects and their isolation.
 
+mod hosting;
 mod isolation;
 mod members;
 mod project_regions;
