@@ -171,7 +171,13 @@ impl<P: Probe> Runner<P> {
 
     pub(crate) async fn run(mut self, stop: CancellationToken) {
         while !self.is_done() {
-            let wakeup = self.select(&stop).await;
+            let sleep = self.until_next_wake();
+            let due = self.clock.monotonic() + sleep;
+            let wakeup = self.select(sleep, &stop).await;
+            self.balancer
+                .pace()
+                .lock()
+                .record_wakeup(due, self.clock.monotonic());
             self.apply(wakeup);
         }
         if let Some(storage) = self.storage.take() {
@@ -181,8 +187,7 @@ impl<P: Probe> Runner<P> {
     }
 
     /// Waits for the next event without changing state.
-    async fn select(&mut self, stop: &CancellationToken) -> Wakeup {
-        let sleep = self.until_next_wake();
+    async fn select(&mut self, sleep: Duration, stop: &CancellationToken) -> Wakeup {
         tokio::select! {
             event = self.events.recv() => event.map_or(Wakeup::Time, Wakeup::Link),
             Some(ended) = self.checks.join_next_with_id() => Wakeup::Checked(ended),

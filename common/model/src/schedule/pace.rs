@@ -5,17 +5,22 @@
 //!
 //! After a late timer, starts are spaced by a multiple of the measured cost of a check. That limit then
 //! fades, until timers are late again. An agent without late timers is never limited.
+//!
+//! A CPU quota usually throttles the process while it waits for I/O, which no check measures. The spacing
+//! is therefore also at least the time per check for which the scheduler woke up late.
 
 use std::time::Duration;
 
 /// The spacing directly after a late timer, as a multiple of the cost. It lets the run queue drain, and
 /// leaves time for work that is not measured, such as the coordinator's in the same process.
-const INITIAL_FACTOR: f32 = 3.0;
+const INITIAL_FACTOR: u32 = 3;
 /// The time in which the spacing halves.
 const HALF_LIFE: Duration = Duration::from_secs(15);
 /// Starts that were not used within this time expire.
 const BURST: Duration = Duration::from_millis(50);
-/// The cost is a moving average of about this many checks.
+/// A wakeup that is later than this was delayed by more than the resolution of timers.
+const WAKEUP_TOLERANCE: Duration = Duration::from_millis(10);
+/// The cost and the stall are moving averages of about this many checks.
 const SAMPLES: u32 = 64;
 /// Limits the effect of a check during which the process was suspended.
 const SAMPLE_MAX: Duration = Duration::from_millis(250);
@@ -25,6 +30,11 @@ const SAMPLE_MAX: Duration = Duration::from_millis(250);
 pub struct Pace {
     /// How long a check occupies all threads of its runtime.
     cost: Duration,
+    /// How long the schedulers are stalled per check.
+    stall: Duration,
+    /// The stalls since the last finished check, and the end of the latest.
+    new_stall: Duration,
+    stalled_until: Duration,
     late_at: Option<Duration>,
     next_start: Duration,
 }
@@ -35,9 +45,23 @@ impl Pace {
         self.late_at = Some(now);
     }
 
+    /// Records that a scheduler, which was to wake up by `due`, did so now.
+    pub fn record_wakeup(&mut self, due: Duration, now: Duration) {
+        if now > due + WAKEUP_TOLERANCE {
+            // All schedulers observe the same stall.
+            self.new_stall += now.saturating_sub(due.max(self.stalled_until));
+            self.stalled_until = now;
+        }
+    }
+
     /// Records a finished check, which occupied one of `threads` threads for `busy`.
     pub fn record_cost(&mut self, busy: Duration, threads: u32) {
-        self.cost = (self.cost * (SAMPLES - 1) + busy.min(SAMPLE_MAX) / threads) / SAMPLES;
+        let average = |old: Duration, sample| (old * (SAMPLES - 1) + sample) / SAMPLES;
+        self.cost = average(self.cost, busy.min(SAMPLE_MAX) / threads);
+        self.stall = average(
+            self.stall,
+            std::mem::take(&mut self.new_stall).min(SAMPLE_MAX),
+        );
     }
 
     /// Records that `count` checks have started.
@@ -69,7 +93,9 @@ impl Pace {
     fn spacing(&self, now: Duration) -> Duration {
         self.late_at.map_or_default(|at| {
             let age = now.saturating_sub(at).div_duration_f32(HALF_LIFE);
-            self.cost.mul_f32(INITIAL_FACTOR / age.exp2())
+            self.stall
+                .max(self.cost * INITIAL_FACTOR)
+                .div_f32(age.exp2())
         })
     }
 }

@@ -72,6 +72,30 @@ fn unchecked(world: &World) -> Vec<u16> {
 }
 
 #[test]
+fn stalls_between_checks_limit_the_starts_to_the_rate_at_which_checks_finish() {
+    let mut pace = Pace::default();
+    // Two checks finish per period, and three schedulers observe its stall.
+    for period in 1..=500 {
+        let now = millis(100 * period);
+        (0..3).for_each(|_| pace.record_wakeup(now - millis(98), now));
+        pace.record_wakeup(now, now + millis(2));
+        (0..2).for_each(|_| pace.record_cost(millis(1), 1));
+    }
+    assert_eq!(pace.allowance(secs(50)), u32::MAX);
+    pace.record_late_timer(secs(50));
+    assert_matches!(rate(&mut pace, secs(50)), 20..=22);
+}
+
+#[test]
+fn one_long_stall_barely_limits_the_starts() {
+    let mut pace = Pace::default();
+    pace.record_wakeup(secs(1), secs(60));
+    pace.record_late_timer(secs(60));
+    pace.record_cost(millis(1), 1);
+    assert!(rate(&mut pace, secs(60)) > 250);
+}
+
+#[test]
 fn starts_are_unlimited_without_a_late_timer() {
     let mut pace = pace_with_cost(COST);
     pace.record_starts(100_000, secs(1));
