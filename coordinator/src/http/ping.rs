@@ -299,6 +299,7 @@ impl Pings {
         from: IpAddr,
         read: body::ReceivedBody,
     ) -> Result<StoredPing, PingError> {
+        let read = read.into_utf8();
         let content_type = headers.get(CONTENT_TYPE);
         let content_type = content_type.and_then(|value| value.to_str().ok());
         let of_body = match accepted.is_body_log {

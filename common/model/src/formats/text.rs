@@ -76,6 +76,13 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, InvalidText> {
     Ok(text)
 }
 
+/// The text of bytes that begin with a UTF-16 BOM. Malformed sequences are replaced.
+#[must_use]
+pub fn from_utf16(bytes: &[u8]) -> Option<String> {
+    let (text, encoding, _) = encoding_rs::UTF_8.decode(bytes);
+    (encoding != encoding_rs::UTF_8).then(|| text.into_owned())
+}
+
 /// The one-based line number at the end of `before`.
 fn line_of(before: &str) -> usize {
     before.matches('\n').count() + 1

@@ -13,6 +13,7 @@ use http_body_util::BodyExt;
 use hyper::body::Body;
 use tokio::time::sleep;
 use vigilmon_common::heartbeat::BODY_KEPT_MAX;
+use vigilmon_common::text;
 
 /// The time allowed for the body after the headers. A ping can delay a heartbeat deadline by this
 /// long.
@@ -24,15 +25,32 @@ pub(super) const BODY_READ_MAX: u64 = 16 << 20;
 /// How much of a body's beginning is held, in bytes. This is more than is stored, so that most
 /// reports that contain a log can be parsed completely.
 pub(super) const REPORT_MAX: usize = 64 << 10;
+/// How much of a body's end is held, in bytes. UTF-16 can shrink to half its size in UTF-8.
+const END_MAX: usize = 2 * BODY_KEPT_MAX;
 
 #[derive(Debug, Default, Eq, PartialEq)]
 pub(super) struct ReceivedBody {
-    /// The first [`REPORT_MAX`] bytes, followed by the last [`BODY_KEPT_MAX`] bytes of the rest.
+    /// The first [`REPORT_MAX`] bytes, followed by the last [`END_MAX`] bytes of the rest.
     pub(super) held: Bytes,
     /// The number of bytes read.
     pub(super) size: u64,
     /// Whether the body was read to its end.
     pub(super) is_complete: bool,
+}
+
+impl ReceivedBody {
+    /// Converts UTF-16 with a BOM, which Windows PowerShell writes. The declared charset is ignored,
+    /// because a wrong one could turn a failure into a success.
+    pub(super) fn into_utf8(mut self) -> Self {
+        if let Some(text) = text::from_utf16(&self.held) {
+            if self.size <= BODY_READ_MAX {
+                let size = self.size - self.held.len() as u64 + text.len() as u64;
+                self.size = size.min(BODY_READ_MAX);
+            }
+            self.held = text.into();
+        }
+        self
+    }
 }
 
 /// Reads a body until it ends, a limit is reached, or `ended` resolves and no data is ready.
@@ -44,8 +62,8 @@ where
     let keep = |data: &[u8]| {
         let (first, rest) = data.split_at(data.len().min(REPORT_MAX - start.len()));
         start.extend_from_slice(first);
-        end.extend(&rest[rest.len().saturating_sub(BODY_KEPT_MAX)..]);
-        end.drain(..end.len().saturating_sub(BODY_KEPT_MAX));
+        end.extend(&rest[rest.len().saturating_sub(END_MAX)..]);
+        end.drain(..end.len().saturating_sub(END_MAX));
     };
     let (size, is_complete) = read_chunks(body, ended, keep).await;
     start.extend(end);
@@ -130,7 +148,7 @@ mod tests {
         let long = read(StreamBody::new(parts), pending()).await;
         assert_eq!(
             (long.held.len(), long.size, long.is_complete),
-            (REPORT_MAX + BODY_KEPT_MAX, 90_537, true)
+            (REPORT_MAX + END_MAX, 90_537, true)
         );
         assert_eq!(long.held[REPORT_MAX - 2..REPORT_MAX], [1, 2]);
         assert!(long.held.ends_with(&[2, 3, 3]));
