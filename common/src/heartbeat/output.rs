@@ -111,10 +111,28 @@ fn with_last_lines(
     let mut lines = text
         .rsplit(['\n', '\r'])
         .filter(|line| !is_framing(line))
-        // UTF-16 has NULs within its color codes. Any hidden character would prevent the redaction.
-        .map(|line| without_colors(&line.replace('\0', "")))
-        .map(|line| without_ping_urls(&without_hidden(&line)));
+        .map(|line| without_ping_urls(&visible_text(line)));
     select(&mut lines)
+}
+
+/// A stored body for someone who must not see ping URLs. Only the lines with one are changed.
+#[must_use]
+pub fn redacted_output(output: &[u8]) -> Vec<u8> {
+    let mut redacted = Vec::with_capacity(output.len());
+    for line in output.split_inclusive(|byte| matches!(byte, b'\n' | b'\r')) {
+        let (content, end) = line.split_at(line.trim_ascii_end().len());
+        let visible = visible_text(&String::from_utf8_lossy(content));
+        match without_ping_urls(&visible) {
+            same if same == visible => redacted.extend(line),
+            changed => redacted.extend(changed.as_bytes().iter().chain(end)),
+        }
+    }
+    redacted
+}
+
+/// Removes what would prevent the redaction. UTF-16 without a BOM has NULs within its color codes.
+fn visible_text(line: &str) -> String {
+    without_hidden(&without_colors(&line.replace('\0', "")))
 }
 
 /// Removes ANSI control sequences, such as `ESC[31m`.
@@ -129,11 +147,12 @@ fn without_colors(line: &str) -> String {
 }
 
 /// Redacts ping URLs, which `set -x` and `curl -v` write to a log.
-fn without_ping_urls(line: &str) -> String {
+pub(super) fn without_ping_urls(line: &str) -> String {
     let redacted = |word: &str| {
         let secret = PING_PATHS
             .iter()
-            .find_map(|path| Some(word.find(path)? + path.len()));
+            .filter_map(|path| Some(word.find(path)? + path.len()))
+            .min();
         secret.map_or_else(|| word.to_owned(), |at| format!("{}…", &word[..at]))
     };
     line.split(' ').map(redacted).collect::<Vec<_>>().join(" ")

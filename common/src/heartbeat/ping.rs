@@ -7,6 +7,8 @@ use vigilmon_model::id::MonitorId;
 use vigilmon_model::text::{Lookalike, truncate_chars};
 use vigilmon_model::time::Time;
 
+use super::output::without_ping_urls;
+
 /// Longest run id, in characters of `A-Za-z0-9._-`.
 const RID_MAX: usize = 64;
 /// The maximum stored length of a user agent, in characters.
@@ -109,12 +111,12 @@ pub struct Ping {
     pub message: Option<Box<str>>,
 }
 
-/// Sanitizes a failure message into one line of at most [`MESSAGE_MAX`] characters. `None` if
-/// nothing remains.
+/// Sanitizes a failure message into one line of at most [`MESSAGE_MAX`] characters, without ping
+/// URLs. `None` if nothing remains.
 #[must_use]
 pub fn failure_message(text: &str) -> Option<Box<str>> {
     let shown = without_hidden(text);
-    let line = shown.split_whitespace().collect::<Vec<_>>().join(" ");
+    let line = without_ping_urls(&Vec::from_iter(shown.split_whitespace()).join(" "));
     (!line.is_empty()).then(|| truncate_chars(&line, MESSAGE_MAX).into())
 }
 

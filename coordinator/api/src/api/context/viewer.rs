@@ -32,7 +32,7 @@ use vigilmon_engine::engine::{
 };
 use vigilmon_store::{DeliveryCursor, DeliveryRecord, PendingId, RegionResult, ResultQuery};
 
-use super::{Resources, Viewer};
+use super::{Editor, Resources, Viewer};
 use crate::api::fleet::BUILT_IN_LABEL;
 use crate::api::{Object, Result, not_found};
 
@@ -128,7 +128,6 @@ impl Viewer {
         pub async fn heartbeat_views(of: Option<Vec<MonitorId>>)
             -> Result<HashMap<MonitorId, heartbeat::View>, CommandError>;
         pub async fn pings(heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, CommandError>;
-        pub async fn ping_body(heartbeat: MonitorId, number: u64) -> Result<Option<Bytes>, CommandError>;
         pub async fn incidents_behind(
             monitor: Option<MonitorId>, cursor: Option<IncidentCursor>, only_open: bool, limit: usize
         ) -> Result<Vec<Arc<Incident>>, CommandError>;
@@ -145,6 +144,15 @@ impl Viewer {
             permit: SimulationPermit, monitor: &Monitor, proposed: MonitorSpec, period: Span
         ) -> Result<Report, CommandError>;
         pub(in crate::api) async fn watch(cursor: Option<PendingId>) -> Result<Watcher, WatchError>;
+    }
+
+    /// A ping's stored body. A job's log can contain its ping URL, which only editors may see.
+    pub async fn ping_body(&self, id: MonitorId, number: u64) -> Result<Option<Bytes>> {
+        let body = self.engine().ping_body(id, number).await?;
+        Ok(match Editor::try_from(self) {
+            Ok(_) => body,
+            Err(_) => body.map(|it| heartbeat::redacted_output(&it).into()),
+        })
     }
 
     /// A monitor's results that started in `from..to`, newest first.

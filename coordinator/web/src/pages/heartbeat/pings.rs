@@ -121,8 +121,8 @@ fn size(ping: &Ping, body: Option<&Bytes>) -> String {
     match (ping.body_size, body) {
         (0, _) => String::new(),
         (size, None) => format!("{}, no longer stored", bytes(size)),
-        (size, Some(body)) => {
-            let kept = u64::try_from(body.len()).unwrap_or(u64::MAX);
+        (size, Some(_)) => {
+            let kept = u64::from(ping.body_kept);
             match kept < size {
                 true => format!("{}, {kept} stored", bytes(size)),
                 false => bytes(size),
