@@ -41,6 +41,8 @@ use secrets::{has_leftover_mask, trim_mask, without_secret};
 
 /// The group for keys that a layout does not list.
 pub(crate) const ADVANCED_GROUP: &str = "Advanced";
+const HIDDEN_BODY_HINT: &str =
+    "The stored value is hidden. To change it, enter all of it, including its secrets.";
 /// The number of empty rows for new escalation steps.
 const SPARE_STEPS: usize = 2;
 /// The maximum number of names suggested below a list.
@@ -485,11 +487,12 @@ impl<M: Default + 'static> Form<M> {
                     *text = with_unit(text);
                 }
                 let mut kept = kept.iter().flatten();
+                let is_in_hidden_value = text.contains(MASK) && kept.clone().any(|it| it == MASK);
                 if let Some(kept) =
                     kept.find(|kept| form_values::normalize_line_endings(kept) == *text)
                 {
                     text.clone_from(kept);
-                } else if shows_mask && has_leftover_mask(leaf.key, text) {
+                } else if shows_mask && (is_in_hidden_value || has_leftover_mask(leaf.key, text)) {
                     let remedy =
                         format!("remove the {MASK}, or use the CLI to store this character");
                     problems.add(&leaf.path, "the new value contains the placeholder", remedy);
@@ -613,6 +616,10 @@ impl<M: Default + 'static> Form<M> {
             _ => own.map(format_problem).collect::<Vec<_>>().join("\n"),
         };
         let input = self.input(leaf, values, lists);
+        let is_body = matches!(
+            leaf.key.value,
+            ValueType::Body(_) | ValueType::SecretBody(_)
+        );
         let hint = field_layout
             .and_then(|field| field.new_hint.filter(|_| lists.is_new).or(field.hint))
             .unwrap_or(if leaf.path == NOTIFY.path {
@@ -626,6 +633,7 @@ impl<M: Default + 'static> Form<M> {
                 .map_or_else(|| title(leaf.key.name), |field| field.label.to_owned()),
             hint: match field_layout.map(|field| field.values) {
                 Some(Values::LabelSelector) => format!("{hint} {}", lists.labels_hint),
+                _ if is_body && values.one(&leaf.path) == MASK => HIDDEN_BODY_HINT.to_owned(),
                 _ => hint.to_owned(),
             },
             placeholder: layout::placeholder(field_layout, leaf.key.documented_default()),

@@ -26,18 +26,16 @@ pub(super) fn trim_mask<M>(key: &Key<M>, text: &mut String) {
     }
 }
 
-/// Whether a new secret was entered next to the placeholder, instead of replacing it. In a body or a URL,
-/// the character may be meant literally, so it counts only at the start or end of a secret.
+/// Whether a new secret was entered next to the placeholder, instead of replacing it. In a URL, the
+/// character may be meant literally, so it counts only at the start or end of a secret.
 pub(super) fn has_leftover_mask<M>(key: &Key<M>, text: &str) -> bool {
     let is_joined = |it: &str| it.trim() != MASK && (it.starts_with(MASK) || it.ends_with(MASK));
     let query = text
         .split_once('?')
         .filter(|_| key.syntax == Syntax::WebUrl);
-    let is_in_secret = |(_, secret): (&str, &str)| match key.value {
-        ValueType::Body(_) | ValueType::SecretBody(_) => is_joined(secret.trim()),
-        _ => secret != MASK && secret.contains(MASK),
-    };
-    split_at_secret(key, text).is_some_and(is_in_secret)
+    let is_in_secret = |(_, secret): (&str, &str)| secret != MASK && secret.contains(MASK);
+    let is_body = matches!(key.value, ValueType::Body(_) | ValueType::SecretBody(_));
+    (!is_body && split_at_secret(key, text).is_some_and(is_in_secret))
         || query.is_some_and(|(_, query)| query.split(['&', '=']).any(is_joined))
 }
 
