@@ -383,6 +383,10 @@ impl MonitorState {
         self.durable.flapping.held_since = None;
         self.refuted_since = None;
         self.recovery = None;
+        // A backend that still has that certificate restores the date at its next check.
+        for voter in &mut self.voters {
+            voter.earlier_expiry = None;
+        }
         if let Some(closed) = closed {
             self.transition(closed, effects);
         }

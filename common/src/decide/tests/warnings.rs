@@ -297,6 +297,18 @@ fn the_earlier_of_two_certificates_applies_for_50_results_or_a_day() {
     }
 }
 
+#[test]
+fn the_date_of_a_replaced_certificate_ends_with_its_incident() {
+    let mut world = World::up(monitor(3));
+    let failure = Outcome::Down(Reason::new(ReasonCode::HttpStatus, "HTTP 503"));
+    for (days, outcome) in [(79, Outcome::Up), (2, failure), (79, Outcome::Up)] {
+        world.certificate = Some(certificate(days));
+        world.warnings_during(180, &outcome);
+        let shown = world.state.view(world.now).certificate_expires_at;
+        assert_eq!(shown, Some(certificate(days).not_after));
+    }
+}
+
 /// Whether a held notification of the warning is sent if it is released now.
 fn is_sent_after_hold(world: &mut World, warning: &Warning) -> bool {
     let routing = testkit::routing(&[1], Vec::new());

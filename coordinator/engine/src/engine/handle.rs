@@ -354,7 +354,9 @@ impl Handle {
         self.fleet(move |fleet| {
             Box::pin(async move { fleet.set_excluded(&by, &incident, excluded).await })
         })
-        .await
+        .await?;
+        self.project.objective_figures.clear().await;
+        Ok(())
     }
 
     /// Whether an incident is excluded from uptime.

@@ -31,6 +31,15 @@ pub type ObjectiveResults = Arc<Vec<(Objective, ObjectiveStats)>>;
 #[derive(Default)]
 pub(crate) struct FigureCache([Arc<Mutex<Option<Calculation>>>; 2]);
 
+impl FigureCache {
+    /// Also discards a calculation in progress, by waiting for it.
+    pub(super) async fn clear(&self) {
+        for slot in &self.0 {
+            *slot.lock().await = None;
+        }
+    }
+}
+
 struct Calculation {
     month: Option<Month>,
     finished_at: Time,
