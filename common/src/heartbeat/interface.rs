@@ -113,7 +113,7 @@ pub struct Durable {
     pub last_finished_at: Option<Time>,
     /// The heartbeat version that this state is based on, or 0 if none is recorded.
     pub version: u64,
-    /// The stored bodies, oldest first. At most [`super::BODIES_KEPT`].
+    /// The stored bodies, oldest first. At most [`super::BODIES_KEPT`], and the newest failure's.
     pub bodies: Vec<StoredBody>,
 }
 
@@ -126,6 +126,7 @@ pub struct StoredBody {
     pub n: u64,
     /// The stored size, in bytes.
     pub size: u32,
+    pub is_failure: bool,
 }
 
 /// The latest ping other than `log`.

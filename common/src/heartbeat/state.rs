@@ -102,9 +102,9 @@ impl HeartbeatState {
         state
     }
 
-    /// Registers a ping's body, and returns the sequence numbers of bodies that are no longer among
-    /// the last ten bodies of the retained pings. Call it for every numbered ping in order, with or
-    /// without a body.
+    /// Registers a ping's body, and returns the sequence numbers of bodies that are neither among the
+    /// last ten of the retained pings nor the newest failure's. Call it for every numbered ping in order,
+    /// with or without a body.
     pub fn body_drops(&mut self, ping: &Ping) -> Vec<u64> {
         let bodies = &mut self.durable.bodies;
         let last = bodies.last().map_or(0, |body| body.seq);
@@ -116,12 +116,17 @@ impl HeartbeatState {
                 seq: ping.seq,
                 n: ping.n,
                 size: ping.body_kept,
+                is_failure: ping.signal.is_failure(),
             });
         }
         let kept = u64::try_from(PINGS_KEPT).unwrap_or(u64::MAX);
-        let expired = bodies.partition_point(|body| body.n + kept <= ping.n);
-        let expired = expired.max(bodies.len().saturating_sub(BODIES_KEPT));
-        bodies.drain(..expired).map(|body| body.seq).collect()
+        let failure = bodies.iter().rfind(|it| it.is_failure).map(|it| it.seq);
+        let newest_surplus = bodies.iter().nth_back(BODIES_KEPT).map(|it| it.seq);
+        let is_dropped = |body: &mut StoredBody| {
+            let seq = Some(body.seq);
+            body.n + kept <= ping.n || (seq <= newest_surplus && seq != failure)
+        };
+        bodies.extract_if(.., is_dropped).map(|it| it.seq).collect()
     }
 
     /// Records that a body was evicted because of the total size limit.

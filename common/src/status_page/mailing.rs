@@ -20,7 +20,7 @@ mod retry;
 mod tracker;
 
 pub use outages::{EntryStatus, TrackedOutage};
-pub use progress::{DEFERRED_MAX, Deferred, Delivery, Progress};
+pub use progress::{DEFERRED_MAX, Deferred, Delivery, FailedEmails, Progress};
 pub use retry::{Confirmations, Next, Outcome, Retry};
 pub use tracker::{Observation, Tracker};
 

@@ -82,7 +82,7 @@ pub use record::{Plain, Seal, SealError};
 /// The format version of stored records. Increment it with every change to their protobuf messages.
 /// A coordinator never becomes leader of a database with an unknown format, because it would drop
 /// unknown fields.
-pub const FORMAT: u32 = 46;
+pub const FORMAT: u32 = 47;
 
 /// A raw key and value.
 pub type Entry = (Vec<u8>, Vec<u8>);

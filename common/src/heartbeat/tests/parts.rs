@@ -58,11 +58,13 @@ fn the_oldest_bodies_are_evicted_at_the_size_limit() {
                 seq: 5,
                 n: 1,
                 size: 400,
+                is_failure: false,
             },
             StoredBody {
                 seq: 9,
                 n: 2,
                 size: 300,
+                is_failure: false,
             },
         ],
     );

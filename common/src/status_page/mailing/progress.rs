@@ -6,9 +6,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use vigilmon_model::plural::pluralize;
 use vigilmon_model::time::Time;
 
-use super::{Job, Next, Outcome, Retry};
+use super::{Event, Job, Next, Outcome, Retry};
 use crate::status_page::subscriber::{Subscriber, Subscribers};
 
 /// The maximum number of deferred emails of one page. The cursor waits at this limit, because the SMTP
@@ -16,6 +17,8 @@ use crate::status_page::subscriber::{Subscriber, Subscribers};
 pub const DEFERRED_MAX: usize = 1000;
 /// A confirmation that is dated further ahead was recorded under a wrong clock.
 const AHEAD_MAX: Duration = Duration::from_hours(1);
+/// How long a failure is reported.
+const FAILURE_SHOWN_FOR: Duration = Duration::from_hours(7 * 24);
 
 /// One email of a mailing.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -42,6 +45,19 @@ pub struct Progress {
     pub subscriber: u64,
     /// In the order in which the cursor passed them.
     pub deferred: Vec<Deferred>,
+    pub failed: Option<FailedEmails>,
+}
+
+/// The emails that were given up, of the job that last had one.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct FailedEmails {
+    pub job: u64,
+    /// What they were about, such as `post 2`.
+    pub topic: String,
+    pub count: u32,
+    /// The time and the error of the last one.
+    pub at: Time,
+    pub error: String,
 }
 
 impl Progress {
@@ -122,6 +138,40 @@ impl Progress {
             self.deferred.insert(position, Deferred { delivery, retry });
         }
         retry.is_some()
+    }
+
+    /// Records that one of the job's emails is given up.
+    pub fn record_failure(&mut self, job: &Job, error: String, now: Time) {
+        let earlier = self.failed.as_ref().filter(|it| it.job == job.number);
+        self.failed = Some(FailedEmails {
+            job: job.number,
+            topic: match &job.event {
+                Event::Post(number) => format!("post {number}"),
+                Event::OutagesStarted(_) => "an outage".to_owned(),
+                Event::OutagesEnded(_) => "the end of an outage".to_owned(),
+                Event::Maintenance(..) => "maintenance".to_owned(),
+            },
+            count: earlier.map_or(1, |it| it.count.saturating_add(1)),
+            at: now,
+            error,
+        });
+    }
+
+    /// Describes the latest failure, if it is recent.
+    #[must_use]
+    pub fn recent_failure(&self, now: Time) -> Option<String> {
+        let failed = self
+            .failed
+            .as_ref()
+            .filter(|it| now < it.at + FAILURE_SHOWN_FOR)?;
+        let at = jiff::Timestamp::from_millisecond(failed.at.as_millis()).ok()?;
+        Some(format!(
+            "{} about {} failed, most recently at {}: {}",
+            pluralize(u64::from(failed.count), "email"),
+            failed.topic,
+            at.strftime("%Y-%m-%d %H:%M UTC"),
+            failed.error
+        ))
     }
 
     /// Whether the cursor has passed the job, and none of its emails is deferred.

@@ -176,6 +176,7 @@ pub(super) fn durable_message(durable: &Durable) -> pb::HeartbeatDurable {
     let open = durable.incidents.open.as_ref();
     let last_signal = durable.last_ping.map(|last| signal_code(last.signal));
     let body = |body: &StoredBody| pb::KeptBody {
+        failure: body.is_failure,
         seq: body.seq,
         n: body.n,
         size: body.size,
@@ -226,6 +227,7 @@ pub(super) fn durable(
         false => Some(id(&m.open_incident, IncidentId::from_bytes)?),
     };
     let body = |body: pb::KeptBody| StoredBody {
+        is_failure: body.failure,
         seq: body.seq,
         n: body.n,
         size: body.size,

@@ -4,8 +4,8 @@ use bytes::Bytes;
 use vigilmon_common::id::{MonitorId, SilenceId, StatusPageId};
 use vigilmon_common::silence::Window;
 use vigilmon_common::status_page::mailing::{
-    Announcement, Deferred, Delivery, Event, Job, Mailings, Outage, Progress, Retry, TrackedOutage,
-    Tracker, WindowChange,
+    Announcement, Deferred, Delivery, Event, FailedEmails, Job, Mailings, Outage, Progress, Retry,
+    TrackedOutage, Tracker, WindowChange,
 };
 
 use super::pb::mailing_job::Event as EventMessage;
@@ -76,6 +76,16 @@ impl Stored for Progress {
             job: self.job,
             subscriber: self.subscriber,
             deferred: self.deferred.iter().map(deferred).collect(),
+            failed: self
+                .failed
+                .clone()
+                .map(|it| pb::mailing_progress::FailedEmails {
+                    job: it.job,
+                    topic: it.topic,
+                    count: it.count,
+                    at_ms: it.at.as_millis(),
+                    error: it.error,
+                }),
         }
     }
 
@@ -94,6 +104,13 @@ impl Stored for Progress {
             job: m.job,
             subscriber: m.subscriber,
             deferred: m.deferred.into_iter().map(deferred).collect(),
+            failed: m.failed.map(|m| FailedEmails {
+                job: m.job,
+                topic: m.topic,
+                count: m.count,
+                at: time(m.at_ms),
+                error: m.error,
+            }),
         })
     }
 }

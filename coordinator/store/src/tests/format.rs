@@ -34,7 +34,7 @@ fn stored_messages_match_the_format_version() {
     let digest = identity::h(messages.into_values().collect::<String>().as_bytes());
     assert_eq!(
         (FORMAT, digest),
-        (46, 17_724_202_634_711_969_417),
+        (47, 11_911_545_845_520_371_914),
         "stored messages changed: raise FORMAT, and list it in docs/development/releasing.md"
     );
 }

@@ -422,6 +422,7 @@ pub(super) fn heartbeat_durable(n: u64, open: Option<Incident>) -> heartbeat::Du
             seq: n,
             n: 1000 + n,
             size: 10_000,
+            is_failure: true,
         }],
     }
 }

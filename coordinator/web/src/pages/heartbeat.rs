@@ -180,9 +180,14 @@ impl PageData {
         let pings = ctx.pings(id, PINGS_KEPT).await?;
         let mut bodies = Vec::new();
         let mut requested = 0;
+        let failure = pings
+            .iter()
+            .find(|it| it.body_kept > 0 && it.signal.is_failure());
+        let failure = failure.map(|it| it.n);
         for ping in pings.iter().take(listed) {
             // Older bodies are no longer stored.
-            let has_body = ping.body_kept > 0 && requested < BODIES_KEPT;
+            let has_body =
+                ping.body_kept > 0 && (requested < BODIES_KEPT || Some(ping.n) == failure);
             requested += usize::from(has_body);
             bodies.push(match has_body {
                 true => ctx.ping_body(id, ping.n).await?,

@@ -197,9 +197,15 @@ impl ProjectFleet<'_> {
             let Some(job) = &email.job else {
                 return (state.confirmations.record(subscriber, outcome, now), None);
             };
-            let job = job.number;
-            let delivery = Delivery { job, subscriber };
+            let delivery = Delivery {
+                job: job.number,
+                subscriber,
+            };
             let is_retried = state.progress.record(delivery, outcome, now);
+            if outcome != Outcome::Sent && !is_retried {
+                let error = std::mem::take(&mut state.last_error);
+                state.progress.record_failure(job, error, now);
+            }
             (is_retried, Some(state.progress.clone()))
         });
         // Subscriptions were disabled during the attempt.

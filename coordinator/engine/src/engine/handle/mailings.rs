@@ -83,10 +83,15 @@ impl Handle {
             let (remaining, recipients) = progress.count(job, subscribers);
             (job.clone(), remaining, recipients)
         });
+        let failure = progress.recent_failure(self.context.clock.now());
+        let errors = failure
+            .into_iter()
+            .chain([last_error])
+            .filter(|it| !it.is_empty());
         Some(MailingStatus {
             jobs: jobs.filter(|(_, remaining, _)| *remaining > 0).collect(),
             confirmations: subscribers.confirmations_due().count(),
-            last_error,
+            last_error: Vec::from_iter(errors).join("; "),
         })
     }
 

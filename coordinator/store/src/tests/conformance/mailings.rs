@@ -2,8 +2,8 @@
 
 use vigilmon_common::silence::Window;
 use vigilmon_common::status_page::mailing::{
-    Announcement, Deferred, Delivery, Event, Job, Mailings, Outage, Progress, Retry, TrackedOutage,
-    Tracker, WindowChange,
+    Announcement, Deferred, Delivery, Event, FailedEmails, Job, Mailings, Outage, Progress, Retry,
+    TrackedOutage, Tracker, WindowChange,
 };
 use vigilmon_common::time::Time;
 
@@ -63,6 +63,13 @@ fn mailings() -> Mailings {
 
 async fn mailings_and_their_cursor_are_stored_until_they_are_removed(fixture: &mut Fixture) {
     let progress = Progress {
+        failed: Some(FailedEmails {
+            job: 1,
+            topic: "post 2".to_owned(),
+            count: 3,
+            at: Time::from_secs(7),
+            error: "550".to_owned(),
+        }),
         job: 2,
         subscriber: 3,
         deferred: vec![Deferred {
