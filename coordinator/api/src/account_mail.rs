@@ -10,7 +10,7 @@ use std::time::Duration;
 use lettre::Address;
 use lettre::message::Mailbox;
 use lettre::message::header::ContentType;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 use vigilmon_common::account::{AccountError, Email, MemberRole, link_url};
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
 use vigilmon_common::project::{ProjectName, Suspension};
@@ -26,6 +26,8 @@ const QUEUE_MAX: usize = 1000;
 const CONNECTIONS_MAX: usize = 2;
 /// Shorter than the timeout of a page request.
 const TEST_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long an invitation waits for the outcome of its email.
+const INVITATION_WAIT: Duration = Duration::from_secs(5);
 /// The delays before the retries that follow a temporary failure.
 const RETRY_DELAYS: [Duration; 3] = [
     Duration::from_secs(5),
@@ -73,8 +75,8 @@ impl AccountMailer {
         })))
     }
 
-    /// Emails an invitation link. Returns false if the queue is full.
-    pub fn send_invitation(
+    /// Emails an invitation link. Returns false if the email is abandoned within [`INVITATION_WAIT`].
+    pub async fn send_invitation(
         &self,
         to: Email,
         project: &ProjectName,
@@ -90,7 +92,13 @@ impl AccountMailer {
             ),
             lifetime: Some("7 days"),
         };
-        self.enqueue(to, template, async { Ok(Some(secret)) }, || {})
+        let (report, failure) = oneshot::channel();
+        let on_failure = move || report.send(()).unwrap_or_default();
+        self.enqueue(to, template, async { Ok(Some(secret)) }, on_failure);
+        !matches!(
+            tokio::time::timeout(INVITATION_WAIT, failure).await,
+            Ok(Ok(()))
+        )
     }
 
     /// Creates and emails a sign-up link, unless the address has an account. The time that this call

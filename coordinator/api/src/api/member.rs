@@ -33,7 +33,10 @@ pub async fn invite(ctx: &Admin, request: v1::CreateInvitationRequest) -> Result
         role: role_to_wire(role),
         url: shows_link.then(|| link_url(ctx.public_url(), &secret)),
         expire_time: Some(timestamp(expires_at)),
-        emailed: mailer.is_some_and(|it| it.send_invitation(email, &project.name, role, secret)),
+        emailed: match mailer {
+            Some(it) => it.send_invitation(email, &project.name, role, secret).await,
+            None => false,
+        },
     })
 }
 

@@ -113,7 +113,9 @@ async fn invite(args: &RoleArgs, client: &Client, format: Format) -> Result<u8, 
         output::note(&match (invitation.emailed, &invitation.url) {
             (true, _) => format!("the link is valid for 7 days and is being emailed to {email}"),
             (false, Some(_)) => format!("the link is valid for 7 days; send it to {email}"),
-            (false, None) => "the email could not be queued; invite again later".to_owned(),
+            (false, None) => format!(
+                "the email to {email} could not be sent; check the address, or ask an operator to check the SMTP server"
+            ),
         });
     }
     Ok(exit::DONE)

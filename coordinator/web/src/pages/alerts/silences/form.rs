@@ -51,7 +51,7 @@ static LAYOUT: Layout = Layout {
                     .hint("Weekly repeats on the weekday of the start."),
                 field_layout("reason", "Reason").hint("Optional. Shown in the dashboard and with the notifications that are held."),
                 field_layout("announce", "Announcement").multiline()
-                    .hint("Optional. Shown on the status pages of the affected monitors. The name and the reason stay private."),
+                    .hint("Optional. The status pages of the affected monitors show it from 7 days before the start, and then email it to their subscribers. The name and the reason stay private."),
             ],
         },
         Group {
