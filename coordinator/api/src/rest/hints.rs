@@ -64,7 +64,6 @@ pub(super) const PHRASES: &[(&str, &str)] = &[
     ("--client-key ''", "`\"client_key\": null`"),
     ("--topic, or `topic` in a configuration file", "`topic`"),
     ("to read the template from a file, use @FILE", "send the text of the template, not a file name"),
-    ("enter the value again", "if you change a URL, send its secrets again"),
 ];
 
 pub(super) fn message(text: &str) -> String {

@@ -51,7 +51,8 @@ pub(in crate::convert) fn restore(
             Restored::Secret => reused.push(key.name),
             Restored::Missing(_) if key.syntax == Syntax::WebUrl => {
                 let message = format!("`…` is a placeholder, but {NO_STORED_VALUE} for this URL");
-                problems.add(key.name, message, "enter the value again");
+                let remedy = "stored query values are kept only while the whole URL is unchanged; enter all of them";
+                problems.add(key.name, message, remedy);
             }
             Restored::OtherUser => {
                 let message = "the stored password cannot be reused when the username changes";

@@ -89,7 +89,9 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
     let rejected = editor.submit_form(&form, &shown, &moved);
     assert_eq!(rejected.status, 422);
     assert!(
-        rejected.body.contains("enter the value again"),
+        rejected
+            .body
+            .contains("only while the whole URL is unchanged"),
         "{}",
         rejected.body
     );
