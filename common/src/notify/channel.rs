@@ -132,7 +132,7 @@ impl Channel {
             format!("the alerts of {sent} were sent with the previous settings")
         });
         Some(format!(
-            "{problem}; to send an alert again, select Resend on the channel's page in the \
+            "{problem}; to send an alert again, select Resend on the incident's page in the \
              dashboard, or run `vigilmon channel deliveries {} --resend ID` \
              (without `--resend`, it lists the IDs)",
             shell_word(new.name.as_str())

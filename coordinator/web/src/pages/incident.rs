@@ -32,6 +32,7 @@ use super::incidents::{has_quorum, span, unacknowledged_count, what};
 use super::{
     Frame, PageResult, Pages, RenderMode, error_page, heartbeats, see_other, unknown, unprocessable,
 };
+use crate::pages::alerts::channels::one::resend::Resend;
 use crate::pages::alerts::silences::{is_silenced, match_name, silence_for_an_hour};
 use crate::pages::components::dependencies::RelatedOutages;
 use crate::pages::components::format::{HtmlTime, event_label, format_duration, vote};
@@ -80,7 +81,9 @@ struct VoteRow {
 }
 
 struct Delivery {
-    channel: String,
+    /// The channel's name.
+    what: String,
+    resend: Option<Resend>,
     event: String,
     at: Option<HtmlTime>,
     attempt: u32,
@@ -493,7 +496,8 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
         .iter()
         .filter(|notified| !attempted.contains(&notified.channel));
     let waiting = waiting.map(|notified| Delivery {
-        channel: name(&notified.channel),
+        what: name(&notified.channel),
+        resend: None,
         event: String::new(),
         at: None,
         attempt: 0,
@@ -501,7 +505,8 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
         detail: "not attempted yet".to_owned(),
     });
     let attempted = found.iter().map(|d| Delivery {
-        channel: name(&d.channel),
+        what: name(&d.channel),
+        resend: Resend::of(ctx, d),
         event: event_label(&d.event),
         at: Some(HtmlTime::at(d.at)),
         attempt: d.attempt,

@@ -392,6 +392,7 @@ pub(crate) fn field_problems(error: ApiError) -> api::Result<Problems> {
         ApiError::Invalid(found) => problems = found,
         ApiError::Exists { .. } => problems.add("name", error.to_string(), "choose another name"),
         ApiError::Rejected { message, hint } => problems.add("", message, hint),
+        ApiError::Denied { message, hint } => problems.add("", message, hint),
         ApiError::Unavailable(message) => problems.add("", message, "try again in a moment"),
         _ => return Err(error),
     }

@@ -30,7 +30,7 @@ use crate::pages::forms::fields::FormValues;
 use crate::pages::forms::saved;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed, unknown};
 
-mod resend;
+pub(crate) mod resend;
 
 /// The number of delivery attempts shown.
 const ATTEMPTS: usize = 50;
@@ -40,8 +40,7 @@ const USERS_MAX: usize = 20;
 const TEST_WAIT: Duration = Duration::from_secs(8);
 
 struct Delivery {
-    /// The delivery's ID, if it can be resent.
-    resend: Option<u64>,
+    resend: Option<resend::Resend>,
     what: String,
     at: HtmlTime,
     attempt: u32,
@@ -207,7 +206,7 @@ fn attempted_delivery(ctx: &Viewer, record: &DeliveryRecord) -> Delivery {
         .is_empty()
         .then(|| record.detail.clone());
     Delivery {
-        resend: api::delivery::is_current_opening(ctx, record).then_some(record.entry_id),
+        resend: resend::Resend::of(ctx, record),
         what: what(&record.subject, &record.event),
         at: HtmlTime::at(record.at),
         attempt: record.attempt,

@@ -3,14 +3,38 @@
 //! The API also resends older alerts. The dashboard does not, because nothing would resolve them.
 
 use vigilmon_api::api::delivery::{is_current_opening, resend_within};
-use vigilmon_api::api::{ApiError, DeliveryCursor, Editor};
+use vigilmon_api::api::{self, ApiError, DeliveryRecord, Editor, Viewer};
+use vigilmon_common::id::IncidentId;
+use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Channel;
 
-use super::{ATTEMPTS, TEST_WAIT};
+use super::TEST_WAIT;
 use crate::pages::alerts::channels::path;
 use crate::pages::forms::fields::FormValues;
 use crate::pages::forms::saved;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, unprocessable};
+
+/// The form in `resend.html`.
+pub(crate) struct Resend {
+    pub(crate) delivery: u64,
+    pub(crate) incident: IncidentId,
+    pub(crate) channel: Name,
+    pub(crate) channel_path: String,
+}
+
+impl Resend {
+    /// `None` if the delivery cannot be resent.
+    pub(crate) fn of(ctx: &Viewer, record: &DeliveryRecord) -> Option<Self> {
+        Some(Self {
+            delivery: record.entry_id,
+            incident: record
+                .incident
+                .filter(|_| is_current_opening(ctx, record))?,
+            channel: ctx.channel_name(record.channel)?,
+            channel_path: path(record.channel),
+        })
+    }
+}
 
 pub(super) async fn submit(
     pages: &Pages,
@@ -25,14 +49,13 @@ pub(super) async fn submit(
         ));
     }
     let delivery = values.one("delivery").to_owned();
-    let listed = ctx
-        .deliveries(channel, DeliveryCursor::END, ATTEMPTS)
-        .await?;
+    let incident = api::incident::find(ctx, values.one("incident")).await?;
+    let listed = ctx.incident_deliveries(&incident).await?;
     let mut offered = listed.iter().filter(|it| is_current_opening(ctx, it));
-    if !offered.any(|it| it.entry_id.to_string() == delivery) {
+    if !offered.any(|it| it.channel == channel.id && it.entry_id.to_string() == delivery) {
         return Err(ApiError::Rejected {
             message: "this notification can no longer be resent".to_owned(),
-            hint: "only a recently delivered alert of an open incident can be resent".to_owned(),
+            hint: "only a delivered alert of an open incident can be resent".to_owned(),
         }
         .into());
     }
