@@ -10,7 +10,8 @@ use vigilmon_api::api::{ApiError, Editor, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::monitor::draft::REGIONAL_AFTER_DEFAULT;
 use vigilmon_common::problem::Problems;
-use vigilmon_proto::keys::{MAINTENANCE, ROUTE, SILENCE};
+use vigilmon_common::target_list::Names;
+use vigilmon_proto::keys::{CHANNEL, MAINTENANCE, ROUTE, SILENCE};
 
 use super::fields::{Fields, Form, FormOptions, FormValues, OverwrittenField, Values};
 use super::saved;
@@ -25,6 +26,9 @@ pub(crate) const FORM_MAX: usize = 1280 * 1024;
 
 /// The form action that carries the input over to the form of another type, without saving.
 pub(crate) const FILL: &str = "fill";
+
+/// The hidden field with the default name of a new channel. With it, a reload creates no second channel.
+pub(crate) const PROPOSED_NAME: &str = "proposed_name";
 
 /// A link to a dashboard page.
 #[derive(Clone)]
@@ -207,6 +211,9 @@ impl<M: Default + 'static> FormRequest<'_, M> {
                 original,
             } => {
                 hidden.extend(original.iter().map(|(id, _)| ("like", id.clone())));
+                if self.form.table.noun == CHANNEL.noun {
+                    hidden.push((PROPOSED_NAME, self.proposed_channel_name()));
+                }
                 ((*heading).to_owned(), form, kinds.clone())
             }
             FormMode::Edited(stored) => {
@@ -270,6 +277,13 @@ impl<M: Default + 'static> FormRequest<'_, M> {
             rows: None,
             preview: None,
         }
+    }
+
+    /// An unused name for a channel of the form's type.
+    pub(crate) fn proposed_channel_name(&self) -> String {
+        let resources = self.ctx.resources();
+        let taken = resources.channels().values().map(|it| it.name.to_string());
+        Names::new(taken).unused(self.form.kind)
     }
 
     /// Parses the submitted values. Invalid ones are added to `problems`.

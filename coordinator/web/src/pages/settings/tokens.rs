@@ -80,6 +80,10 @@ pub(crate) async fn create(
     Form(mut input): Form<Input>,
 ) -> PageResult {
     let mut problems = Problems::none();
+    // Labels are unique, so reloading the response cannot create a second token.
+    if input.label.trim().is_empty() {
+        problems.add("label", "must not be empty", "enter what the token is for");
+    }
     let request = request!(CreateTokenRequest {
         label: input.label.clone(),
         role: parse_role(&input.role).into(),

@@ -15,7 +15,6 @@ use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::service::{Category, Service, URL};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::rotation::TYPE as ROTATION;
-use vigilmon_common::target_list::Names;
 use vigilmon_proto::convert::channel::{channel_to_wire, report_to_wire};
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::CHANNEL;
@@ -26,7 +25,9 @@ use crate::pages::components::params::Params;
 use crate::pages::forms::fields::{
     FieldLayout, Form, FormValues, Group, Layout, field_layout, title,
 };
-use crate::pages::forms::form_page::{FILL, FormMode, FormRequest, Link, Stored, submit, version};
+use crate::pages::forms::form_page::{
+    FILL, FormMode, FormRequest, Link, PROPOSED_NAME, Stored, submit, version,
+};
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
 
 mod rotation;
@@ -322,7 +323,10 @@ async fn handle_submit(
     }
     let mut name = form_request.name(&values, &mut problems);
     if name.is_empty() && edited.is_none() {
-        name = proposed_name(form_request.ctx, form_request.form.kind);
+        name = match values.one(PROPOSED_NAME) {
+            "" => form_request.proposed_channel_name(),
+            name => name.to_owned(),
+        };
     }
     let mut named = v1::Channel {
         name,
@@ -362,13 +366,6 @@ async fn handle_submit(
         }
         Err(error) => form_request.error_response(values, &channel, error),
     }
-}
-
-/// An unused name for a channel of this type.
-fn proposed_name(ctx: &Editor, kind: &str) -> String {
-    let resources = ctx.resources();
-    let taken = resources.channels().values().map(|it| it.name.to_string());
-    Names::new(taken).unused(kind)
 }
 
 /// Sends a test notification, and returns a warning unless it arrives. An error is a warning too,
