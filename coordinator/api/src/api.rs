@@ -55,6 +55,7 @@ pub mod ping;
 mod ping_token;
 pub mod policy;
 pub mod project;
+pub mod removal;
 mod result;
 mod retry;
 pub mod rotation;

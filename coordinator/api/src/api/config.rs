@@ -16,7 +16,7 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::label_matchers::mistaken_list;
 use vigilmon_common::notify::zone::Zone;
-use vigilmon_common::objective::{Objective, Relabeling};
+use vigilmon_common::objective::Objective;
 use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
@@ -167,9 +167,11 @@ pub(crate) async fn preview_removal(
     let channel = super::channel::find(ctx, &request.id).ok();
     let former_members = channel.and_then(|it| super::rotation::deletion_warning(ctx, &it));
     let (monitor, heartbeat) = (ctx.monitor(&request.id), ctx.heartbeat(&request.id));
-    let monitor = monitor.as_deref().map(|it| Relabeling::new(it, None));
-    let removal = monitor.or(heartbeat.as_deref().map(|it| Relabeling::new(it, None)));
-    let departures = super::objective::departures(ctx, removal.ok().as_slice());
+    let removed = monitor
+        .as_deref()
+        .map(Into::into)
+        .or(heartbeat.as_deref().map(Into::into));
+    let notes = removed.ok().map(|it| super::removal::notes(ctx, &[it]));
     let mut warnings = Vec::new();
     let directory = ctx.directory();
     let edit = match (
@@ -186,7 +188,7 @@ pub(crate) async fn preview_removal(
     };
     let updates = directory.follow(&edit, ctx.now());
     warnings.extend(updates.warnings.into_values());
-    let notes = [updates.notes, departures].concat();
+    let notes = notes.unwrap_or(updates.notes);
     Ok(v1::PreviewRemovalResponse { notes, warnings })
 }
 

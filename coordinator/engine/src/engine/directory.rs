@@ -263,6 +263,16 @@ impl Directory {
             }
             Edit::Rename { .. } | Edit::RemoveChannel(_) => BTreeSet::new(),
         };
+        self.follow_with(&dependents, edit, now)
+    }
+
+    /// The notes of [`Self::follow`], without the cost of updating dependents.
+    #[must_use]
+    pub fn reference_notes(&self, edit: &Edit, now: Time) -> Vec<String> {
+        self.follow_with(&BTreeSet::new(), edit, now).notes
+    }
+
+    fn follow_with(&self, dependents: &BTreeSet<MonitorId>, edit: &Edit, now: Time) -> Updates {
         let ids = || dependents.iter().copied();
         let monitors = ids().filter_map(|id| self.monitor_by_id(id));
         let monitors: Vec<_> = monitors.map(|it| Arc::new(it.expand())).collect();

@@ -13,6 +13,7 @@ pub(crate) mod maintenance;
 pub(crate) mod params;
 pub(crate) mod phases;
 pub(crate) mod recipients;
+pub(crate) mod removal;
 pub(crate) mod response_times;
 pub(crate) mod schedule;
 pub(crate) mod snippet;

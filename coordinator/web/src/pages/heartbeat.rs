@@ -19,7 +19,6 @@ use vigilmon_common::heartbeat::{
 };
 use vigilmon_common::incident::Incident;
 use vigilmon_common::matcher::label_texts;
-use vigilmon_common::objective::Relabeling;
 use vigilmon_common::time::Time;
 
 use self::pings::{GapRow, HistoryRow, PingRow};
@@ -32,6 +31,7 @@ use crate::pages::components::format::{HtmlTime, format_run_time};
 use crate::pages::components::maintenance::NextMaintenance;
 use crate::pages::components::phases::Bars;
 use crate::pages::components::recipients::recipients;
+use crate::pages::components::removal::removal_notes;
 use crate::pages::components::uptime::Figure;
 use crate::pages::components::{schedule, uptime};
 
@@ -98,8 +98,8 @@ struct HeartbeatPage {
     labels: Vec<String>,
     annotations: Annotations,
     dependencies: Dependencies,
-    /// What deleting it does to objectives.
-    departures: Vec<String>,
+    /// What deleting it does to other objects.
+    removal_notes: Vec<String>,
     recipients: Vec<String>,
     uptime: Vec<Figure>,
     runs: Vec<Run>,
@@ -152,7 +152,7 @@ pub(super) async fn page(
         next_maintenance: NextMaintenance::of(&ctx, (&*heartbeat).into()),
         recipients: recipients(&ctx, heartbeat.id),
         dependencies: Dependencies::of(&ctx, heartbeat.id),
-        departures: api::objective::departures(&ctx, &[Relabeling::new(&*heartbeat, None)]),
+        removal_notes: removal_notes(&ctx, (&*heartbeat).into()),
         ..build_page(frame, &heartbeat, secret, data, now)
     };
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
@@ -281,7 +281,7 @@ fn build_page(
         labels: label_texts(&spec.labels),
         annotations: spec.annotations.clone(),
         dependencies: Dependencies::default(),
-        departures: Vec::new(),
+        removal_notes: Vec::new(),
         recipients: Vec::new(),
         uptime: data.uptime,
         runs: view.runs.iter().take(RUNS_MAX).map(Run::of).collect(),

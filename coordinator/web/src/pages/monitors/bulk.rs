@@ -16,7 +16,6 @@ use vigilmon_api::api;
 use vigilmon_api::api::{ApiError, Editor, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::monitor::Monitor;
-use vigilmon_common::objective::Relabeling;
 use vigilmon_common::plural::pluralize;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
@@ -284,9 +283,8 @@ impl BulkPage {
                 let removed = batch.pending.iter().map(|it| (it.id, it.spec.name.clone()));
                 let (edit, now) = (Edit::Remove(removed.collect()), ctx.now());
                 let updates = ctx.resources().follow(&edit, now);
-                let removed = batch.pending.iter().map(|it| Relabeling::new(&**it, None));
-                let departures = api::objective::departures(ctx, &Vec::from_iter(removed));
-                let notes = updates.notes.into_iter().chain(departures);
+                let removed = batch.pending.iter().map(|it| (&**it).into());
+                let notes = api::removal::notes(ctx, &Vec::from_iter(removed)).into_iter();
                 notes.chain(updates.warnings.into_values()).collect()
             }
             Action::Edit | Action::Pause | Action::Resume | Action::Silence | Action::Label => {

@@ -17,7 +17,6 @@ use vigilmon_common::matcher::label_texts;
 use vigilmon_common::monitor::{Monitor, display_target};
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::unrouted::unrouted;
-use vigilmon_common::objective::Relabeling;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::phrase::{split_awaited_votes, split_notes, with_notes};
 use vigilmon_common::plural::pluralize;
@@ -41,6 +40,7 @@ use crate::pages::components::maintenance::NextMaintenance;
 use crate::pages::components::params::Params;
 use crate::pages::components::phases::{Bars, Timing};
 use crate::pages::components::recipients::recipients;
+use crate::pages::components::removal::removal_notes;
 use crate::pages::components::response_times::ChartSection;
 use crate::pages::components::steps::{StepRow, step_rows};
 use crate::pages::components::system_incidents::outages_without_quorum;
@@ -163,8 +163,8 @@ struct MonitorPage {
     settings: Vec<(String, String)>,
     annotations: Annotations,
     dependencies: Dependencies,
-    /// What deleting it does to objectives.
-    departures: Vec<String>,
+    /// What deleting it does to other objects.
+    removal_notes: Vec<String>,
     warnings: Vec<warnings::Warning>,
     history: HistoryBar,
     response_time: Option<String>,
@@ -230,7 +230,7 @@ async fn build_page(
     let recipients = recipients(ctx, monitor.id);
     let dependencies = Dependencies::of(ctx, monitor.id);
     let revocation = api::monitor::revocation(ctx, monitor.id);
-    let departures = api::objective::departures(ctx, &[Relabeling::new(monitor, None)]);
+    let removal_notes = removal_notes(ctx, monitor.into());
     let outages = outages_without_quorum(ctx);
     let directory = ctx.resources();
     let spec = &monitor.spec;
@@ -288,7 +288,7 @@ async fn build_page(
         settings: settings.collect(),
         annotations: spec.annotations.clone(),
         dependencies,
-        departures,
+        removal_notes,
         warnings: warnings::of(
             monitor,
             &view,
