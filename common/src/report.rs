@@ -11,7 +11,7 @@ mod warnings;
 
 pub use entry::outbox_entry;
 pub use jiff::civil::Date;
-pub use only::MissingChoice;
+pub use only::{MissingChoice, REMOVAL_REMEDY};
 pub use schedule::{Period, Schedule, Step};
 pub(crate) use settings::check_selector;
 pub use settings::*;

@@ -8,7 +8,8 @@ use vigilmon_model::problem::Problems;
 use super::{ReportSettings, ReportUpdate};
 
 const EXPOSURE: &str = "without its report, the channel would receive alerts about other monitors";
-const REMOVAL_REMEDY: &str = "delete the channel, or first set `--report-only=false`";
+/// The remedy for [`MissingChoice::Removal`].
+pub const REMOVAL_REMEDY: &str = "delete the channel, or first set `--report-only=false`";
 
 /// A change that needs an explicit value of `only`, but has none.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

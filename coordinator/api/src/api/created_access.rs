@@ -132,12 +132,12 @@ impl CreatedAccess {
     }
 }
 
-/// Returns a function that describes each API token that a member's removal would revoke. The projects
-/// and tokens are read once, because a page lists many members.
-pub fn removal_preview(ctx: &Admin) -> impl Fn(&Email) -> Vec<String> {
+/// Returns a function that describes each API token that a member's new role or removal would revoke.
+/// The projects and tokens are read once, because a page lists many members.
+pub fn revocation_preview(ctx: &Admin) -> impl Fn(&Email, Option<MemberRole>) -> Vec<String> {
     let projects = administered_projects(ctx);
     let tokens = oldest_tokens_first(ctx, &projects);
-    move |email| {
+    move |email, role| {
         let is_direct =
             |it: &ApiTokenRecord| it.created_by == email.as_str() || is_personal(it, email);
         if !tokens.iter().any(is_direct) {
@@ -145,7 +145,7 @@ pub fn removal_preview(ctx: &Admin) -> impl Fn(&Email) -> Vec<String> {
         }
         let creator = Creator::new(email, tokens.clone());
         let candidates = CreatedAccess::of_tokens(ctx, creator, &projects).revocable;
-        let lost = ctx.tokens_lost_on_removal(email, &candidates);
+        let lost = ctx.lost_tokens(email, role, &candidates);
         lost.iter().map(token_subject).collect()
     }
 }

@@ -6,7 +6,7 @@ use vigilmon_engine::engine::NewInvitation;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
-pub use super::created_access::removal_preview;
+pub use super::created_access::revocation_preview;
 use super::created_access::{CreatedAccess, Loss};
 use super::{Admin, Result, error, page};
 
@@ -67,6 +67,13 @@ pub async fn update(ctx: &Admin, request: v1::UpdateMemberRequest) -> Result<v1:
         warnings: created.warnings(&email, &revoked),
         ..to_wire(&member)
     })
+}
+
+/// Describes each API token that [`update`] would revoke.
+#[must_use]
+pub fn revoked_by_update(ctx: &Admin, request: &v1::UpdateMemberRequest) -> Vec<String> {
+    let parsed = email_and_role(&request.email, request.role());
+    parsed.map_or_default(|(email, role)| revocation_preview(ctx)(&email, Some(role)))
 }
 
 pub(crate) async fn validate_update(_: &Admin, request: v1::UpdateMemberRequest) -> Result<()> {

@@ -63,7 +63,7 @@ impl Admin {
     delegate! {
         pub(in crate::api) fn members_after(address: &str, limit: usize) -> Vec<Member>;
         pub(in crate::api) fn member_role(email: &Email) -> Option<MemberRole>;
-        pub(in crate::api) fn tokens_lost_on_removal(email: &Email, candidates: &[TokenId]) -> Vec<ApiTokenRecord>;
+        pub(in crate::api) fn lost_tokens(email: &Email, role: Option<MemberRole>, candidates: &[TokenId]) -> Vec<ApiTokenRecord>;
         pub fn removal_warnings(email: &Email) -> Vec<String>;
         pub fn peer_address(agent: &AgentView) -> Option<IpAddr>;
     }

@@ -74,14 +74,19 @@ impl Handle {
         warnings
     }
 
-    /// Those of the `candidates` that [`Self::remove_member`] would revoke.
-    pub fn tokens_lost_on_removal(
+    /// Those of the `candidates` that a member would lose with the new `role`, or with a removal.
+    pub fn lost_tokens(
         &self,
         email: &Email,
+        role: Option<MemberRole>,
         candidates: &[TokenId],
     ) -> Vec<ApiTokenRecord> {
         let (accounts, now) = (self.context.accounts.read(), self.context.clock.now());
-        let Ok(update) = accounts.remove_member(self.project.id, email, now) else {
+        let update = match role {
+            Some(role) => accounts.set_role(self.project.id, email, role, now),
+            None => accounts.remove_member(self.project.id, email, now),
+        };
+        let Ok(update) = update else {
             return Vec::new();
         };
         let is_lost = |project, role| accounts.loses_role(&update, project, email, role);

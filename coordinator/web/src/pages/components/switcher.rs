@@ -73,15 +73,17 @@ struct ProjectsPage {
     errors: FormErrors,
 }
 
+/// The regions that a new project can use.
+pub(crate) fn shared_regions(ctx: &Viewer) -> Vec<Region> {
+    let resources = ctx.resources();
+    let own = resources.regions().values();
+    let own = own.filter(|it| it.project.is_default() && !it.private);
+    let own = own.map(|it| it.region.clone());
+    own.chain(resources.shared_region_ids()).collect()
+}
+
 impl ProjectsPage {
     fn new(pages: &Pages, ctx: &Viewer, text: String) -> Self {
-        let shared_regions = {
-            let resources = ctx.resources();
-            let own = resources.regions().values();
-            let own = own.filter(|it| it.project.is_default() && !it.private);
-            let own = own.map(|it| it.region.clone());
-            own.chain(resources.shared_region_ids()).collect()
-        };
         let nav_item = if ctx.is_operator() {
             "settings"
         } else {
@@ -91,7 +93,7 @@ impl ProjectsPage {
             frame: Frame::new(pages, ctx, nav_item, "Projects"),
             found: ProjectList::matching(ctx, &text, LIST_MAX),
             text,
-            shared_regions,
+            shared_regions: shared_regions(ctx),
             name: String::new(),
             errors: FormErrors::none(),
         }

@@ -13,7 +13,7 @@ use vigilmon_common::heartbeat::SuggestedSchedule;
 use vigilmon_common::notify::service::Service;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::project::Project;
-use vigilmon_common::report::accepts_reports;
+use vigilmon_common::report::{REMOVAL_REMEDY, accepts_reports};
 use vigilmon_common::rotation::TYPE as ROTATION;
 use vigilmon_common::status_page::{EntryParts, LOGO_MAX};
 use vigilmon_common::{dependency, duration, scalar};
@@ -963,7 +963,7 @@ fn without_commands(remedy: &str) -> String {
         .unwrap_or(remedy)
         .replace("with `vigilmon channel add`", "under Alerts > Channels")
         .replace("with `vigilmon member invite`", "under Settings > Members")
-        .replace("set `--report-only=false`", "select “Reports and alerts”");
+        .replace(REMOVAL_REMEDY, "to stop the report, delete the channel; you can undo that in Changes for up to 30 days");
     keys::without_flags(&remedy)
 }
 

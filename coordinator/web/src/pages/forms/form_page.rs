@@ -13,6 +13,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::target_list::Names;
 use vigilmon_proto::keys::{CHANNEL, MAINTENANCE, ROUTE, SILENCE};
 
+use super::confirmation::{CONFIRMED, Confirmation};
 use super::fields::{Fields, Form, FormOptions, FormValues, OverwrittenField, Values};
 use super::saved;
 use crate::pages::components::code_spans::CodeSpans;
@@ -64,6 +65,7 @@ pub(crate) struct FormPage {
     pub(crate) fields: Fields,
     /// Whether the form is displayed again with errors.
     pub(crate) has_errors: bool,
+    pub(crate) confirmation: Option<Confirmation>,
     /// Whether the labels mark the object as managed by `vigilmon discover`.
     pub(crate) is_discovered: bool,
     /// Concurrent changes that saving would overwrite.
@@ -84,7 +86,8 @@ impl FormPage {
 
     pub(crate) fn respond(&self, render_mode: &RenderMode) -> Response {
         let response = render_mode.respond(&self.frame, self, &self.as_main());
-        let status = match (self.has_errors, self.overwritten.is_empty()) {
+        let is_rejected = self.has_errors || self.confirmation.is_some();
+        let status = match (is_rejected, self.overwritten.is_empty()) {
             (true, _) => StatusCode::UNPROCESSABLE_ENTITY,
             (false, false) => StatusCode::CONFLICT,
             // Keep the status, which may be 304.
@@ -202,7 +205,8 @@ impl<M: Default + 'static> FormRequest<'_, M> {
 
     pub(crate) fn page(&self, values: &FormValues, problems: &Problems) -> FormPage {
         let mut breadcrumbs = vec![self.list.clone()];
-        let mut hidden = Vec::new();
+        // A confirmation outlasts an error or a conflict.
+        let mut hidden = Vec::from_iter(values.lines(CONFIRMED).pop().map(|it| (CONFIRMED, it)));
         let (heading, action, kinds) = match &self.mode {
             FormMode::New {
                 heading,
@@ -271,6 +275,7 @@ impl<M: Default + 'static> FormRequest<'_, M> {
             hidden,
             fields,
             has_errors: !problems.is_empty(),
+            confirmation: None,
             is_discovered,
             overwritten: Vec::new(),
             can_test: self.can_test,
@@ -336,6 +341,17 @@ impl<M: Default + 'static> FormRequest<'_, M> {
         saved::respond(frame, &self.render_mode, heading, path, warnings)
     }
 
+    pub(crate) fn confirmation_response(
+        &self,
+        mut values: FormValues,
+        confirmation: Confirmation,
+    ) -> Response {
+        values.take(CONFIRMED);
+        let mut page = self.page(&values, &Problems::none());
+        page.confirmation = Some(confirmation);
+        page.respond(&self.render_mode)
+    }
+
     /// The response to a form that could not be saved. `submitted` is the parsed form.
     pub(crate) fn error_response(
         self,
@@ -391,6 +407,26 @@ where
         return commit(ctx, request).await;
     }
     Err(api::merge_problems(problems, validate(ctx, request).await).into())
+}
+
+/// Like [`submit`], but only validates while a confirmation is `pending`, and then returns that.
+pub(crate) async fn submit_confirmed<'a, X, R, T, V, C>(
+    ctx: &'a X,
+    (problems, pending): (Problems, Option<Confirmation>),
+    request: R,
+    validate: impl FnOnce(&'a X, R) -> V,
+    commit: impl FnOnce(&'a X, R) -> C,
+) -> api::Result<Result<T, Confirmation>>
+where
+    V: Future<Output = api::Result<()>>,
+    C: Future<Output = api::Result<T>>,
+{
+    match pending.filter(|_| problems.is_empty()) {
+        Some(confirmation) => validate(ctx, request).await.map(|()| Err(confirmation)),
+        None => submit(ctx, problems, request, validate, commit)
+            .await
+            .map(Ok),
+    }
 }
 
 /// The version of the object that the form was filled with.

@@ -14,6 +14,7 @@ use vigilmon_proto::v1;
 
 use super::{FormErrors, NAV_ITEM, parse_role, role_name};
 use crate::pages::components::list::{Cursor, Paging};
+use crate::pages::forms::confirmation::Confirmation;
 use crate::pages::forms::fields::sentences;
 use crate::pages::forms::form_page::field_problems;
 use crate::pages::forms::saved;
@@ -27,6 +28,7 @@ const LIST: &str = "/settings/members";
 pub(crate) struct Input {
     email: String,
     role: String,
+    confirmed: String,
 }
 
 struct Row {
@@ -48,6 +50,8 @@ struct MembersPage {
     paging: Paging,
     input: Input,
     errors: FormErrors,
+    /// A role change that is not saved yet.
+    demotion: Option<(Input, Confirmation)>,
     /// Why a role change or a removal was rejected.
     rejection: Option<String>,
     /// The channels, tokens and invitations to review after the change in this request.
@@ -61,7 +65,7 @@ impl MembersPage {
         let frame = Frame::new(pages, ctx, NAV_ITEM, "Members");
         let page_token = cursor.token();
         let listed = api::member::list(ctx, request!(ListMembersRequest { page_token })).await?;
-        let revoked_tokens = api::member::removal_preview(ctx);
+        let revoked_tokens = api::member::revocation_preview(ctx);
         let row = |member: v1::Member| Row {
             role: role_name(member.role()),
             is_invited: member.state() == v1::MemberState::Invited,
@@ -70,7 +74,7 @@ impl MembersPage {
                 .map(|email| without_remedies(&ctx.removal_warnings(&email)))
                 .unwrap_or_default(),
             tokens: Email::parse(&member.email)
-                .map(|email| revoked_tokens(&email))
+                .map(|email| revoked_tokens(&email, None))
                 .unwrap_or_default(),
             email: member.email,
         };
@@ -80,6 +84,7 @@ impl MembersPage {
             paging: cursor.paging(LIST, &listed.next_page_token),
             input: Input::default(),
             errors: FormErrors::none(),
+            demotion: None,
             rejection: None,
             warnings: Vec::new(),
             invitation: None,
@@ -132,9 +137,20 @@ pub(crate) async fn set_role(
     // Users who demote themselves can no longer open the list.
     let loses_access = role != v1::Role::Admin && is_self(&ctx, &input.email);
     let request = request!(UpdateMemberRequest {
-        email: input.email,
+        email: input.email.clone(),
         role: role.into()
     });
+    let tokens = api::member::revoked_by_update(&ctx, &request).join(", ");
+    let sentence = format!("This permanently revokes {}.", tokens.replace('`', ""));
+    if !tokens.is_empty()
+        && let Some(confirmation) =
+            Confirmation::pending(&sentence, "Revoke these tokens", &input.confirmed)
+    {
+        let mut page = MembersPage::load(&pages, &ctx, &Cursor::default()).await?;
+        page.demotion = Some((input, confirmation));
+        let response = render_mode.respond(&page.frame, &page, &page.as_main());
+        return Ok((StatusCode::UNPROCESSABLE_ENTITY, response).into_response());
+    }
     let warnings = match api::member::update(&ctx, request).await {
         Ok(member) => member.warnings,
         Err(error) => return rejected(&pages, &ctx, &render_mode, error).await,

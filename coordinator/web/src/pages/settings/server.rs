@@ -9,11 +9,13 @@ use serde::Deserialize;
 use url::Url;
 use vigilmon_api::api::settings::{self, Encryption, Server};
 use vigilmon_api::api::{self, Operator, Viewer};
+use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::v1;
 
 use super::{FormErrors, NAV_ITEM};
 use crate::pages::auth::guard;
+use crate::pages::components::switcher::shared_regions;
 use crate::pages::forms::form_page::field_problems;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
@@ -53,6 +55,7 @@ pub(crate) struct Input {
 struct ServerPage {
     frame: Frame,
     current: v1::Settings,
+    shared_regions: Vec<Region>,
     input: Input,
     errors: FormErrors,
     /// What this request has done.
@@ -86,6 +89,7 @@ impl ServerPage {
         Ok(Self {
             frame,
             current,
+            shared_regions: shared_regions(ctx),
             input,
             errors: FormErrors::none(),
             notice: String::new(),

@@ -5,14 +5,18 @@ use vigilmon_api::api;
 use vigilmon_api::api::status_page::{create, update, validate_create, validate_update};
 use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::EntryParts;
 use vigilmon_proto::keys::STATUS_PAGE;
 use vigilmon_proto::v1;
 
 use super::selection::add_selected;
 use super::{LIST, path};
 use crate::pages::components::params::Params;
+use crate::pages::forms::confirmation::{CONFIRMED, Confirmation};
 use crate::pages::forms::fields::{Form, FormValues, Group, Layout, field_layout};
-use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
+use crate::pages::forms::form_page::{
+    FormMode, FormRequest, Link, Stored, submit_confirmed, version,
+};
 use crate::pages::{PageResult, Pages, RenderMode};
 
 /// The field that lists the page's entries.
@@ -211,18 +215,52 @@ async fn handle_form(
         etag: version(&values).to_string(),
         ..page.clone()
     };
+    let pending = confirmation(&form_request, &values);
     let (ctx, status_page) = (form_request.ctx, Some(named));
     let saved = if let Some(r#ref) = form_request.edited_id() {
         let request = request!(UpdateStatusPageRequest { r#ref, status_page });
-        submit(ctx, problems, request, validate_update, update).await
+        submit_confirmed(ctx, (problems, pending), request, validate_update, update).await
     } else {
         let request = request!(CreateStatusPageRequest { status_page });
-        submit(ctx, problems, request, validate_create, create).await
+        submit_confirmed(ctx, (problems, pending), request, validate_create, create).await
     };
     match saved {
-        Ok(saved) => {
+        Ok(Ok(saved)) => {
             Ok(form_request.saved_response("Status page saved", &path(saved.id), saved.warnings))
         }
+        Ok(Err(confirmation)) => Ok(form_request.confirmation_response(values, confirmation)),
         Err(error) => form_request.error_response(values, &page, error),
     }
+}
+
+/// Asks before the page shows the own name of a further monitor, which can contain an internal host.
+fn confirmation(
+    request: &FormRequest<'_, v1::StatusPage>,
+    values: &FormValues,
+) -> Option<Confirmation> {
+    let stored = request
+        .edited_id()
+        .and_then(|id| request.ctx.status_page(&id).ok());
+    let listed = stored.as_ref().map_or(&[][..], |it| &it.page.entries);
+    let resources = request.ctx.resources();
+    let mut names = Vec::new();
+    for line in values.lines(ENTRIES) {
+        let entry = EntryParts::of(&line);
+        if entry.public.is_none_or(str::is_empty)
+            && let Some((id, name)) = resources.find_watched(entry.name)
+            && !listed
+                .iter()
+                .any(|it| it.watched == id && it.name == name.as_str())
+        {
+            names.push(name.to_string());
+        }
+    }
+    names.sort();
+    names.dedup();
+    let sentence = format!(
+        "Visitors will see these monitor and heartbeat names: {}. To hide a name, enter a public name.",
+        names.join(", ")
+    );
+    Confirmation::pending(&sentence, "Publish these names", values.one(CONFIRMED))
+        .filter(|_| !names.is_empty())
 }

@@ -22,11 +22,12 @@ use vigilmon_proto::v1;
 
 use super::{LIST, path, test_warning};
 use crate::pages::components::params::Params;
+use crate::pages::forms::confirmation::{CONFIRMED, Confirmation};
 use crate::pages::forms::fields::{
     FieldLayout, Form, FormValues, Group, Layout, field_layout, title,
 };
 use crate::pages::forms::form_page::{
-    FILL, FormMode, FormRequest, Link, PROPOSED_NAME, Stored, submit, version,
+    FILL, FormMode, FormRequest, Link, PROPOSED_NAME, Stored, submit_confirmed, version,
 };
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
 
@@ -338,6 +339,7 @@ async fn handle_submit(
     if let Some(former) = &edited {
         api::rotation::keep_current_turn(form_request.ctx, former.id, &mut named);
     }
+    let pending = confirmation(&form_request.mode, &channel, &values);
     let (ctx, named) = (form_request.ctx, Some(named));
     let saved = if let Some(r#ref) = form_request.edited_id() {
         // Without a mask, empty fields would keep their values. `service` selects the settings of any type.
@@ -351,21 +353,48 @@ async fn handle_submit(
             channel: named,
             update_mask
         });
-        submit(ctx, problems, request, validate_update, update).await
+        submit_confirmed(ctx, (problems, pending), request, validate_update, update).await
     } else {
         let request = request!(CreateChannelRequest { channel: named });
-        submit(ctx, problems, request, validate_create, create).await
+        submit_confirmed(ctx, (problems, pending), request, validate_create, create).await
     };
     match saved {
-        Ok(mut saved) => {
+        Ok(Ok(mut saved)) => {
             if wants_test {
                 let warning = send_test(ctx, saved.id.clone()).await;
                 saved.warnings.extend(warning);
             }
             Ok(after_save(&form_request, saved))
         }
+        Ok(Err(confirmation)) => Ok(form_request.confirmation_response(values, confirmation)),
         Err(error) => form_request.error_response(values, &channel, error),
     }
+}
+
+/// Asks before a channel that may be a customer's receives information about all monitors.
+fn confirmation(
+    mode: &FormMode<v1::Channel>,
+    channel: &v1::Channel,
+    values: &FormValues,
+) -> Option<Confirmation> {
+    let limited = match mode {
+        FormMode::Edited(stored) => stored.message.report.as_ref().filter(|it| it.only()),
+        FormMode::New { .. } => None,
+    };
+    let report = channel.report.as_ref()?;
+    let covers_all = report.every() != v1::ReportFrequency::Off && report.labels.is_empty();
+    let (sentence, label) = match report.only {
+        Some(true) if covers_all && limited.is_none_or(|it| !it.labels.is_empty()) => (
+            "This report covers every monitor and heartbeat in the project. For one customer, enter a label.",
+            "Report on all monitors",
+        ),
+        Some(false) if limited.is_some() => (
+            "This channel can then receive alerts about every monitor and heartbeat.",
+            "Send alerts to this channel",
+        ),
+        _ => return None,
+    };
+    Confirmation::pending(sentence, label, values.one(CONFIRMED))
 }
 
 /// Sends a test notification, and returns a warning unless it arrives. An error is a warning too,
