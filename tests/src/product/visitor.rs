@@ -158,6 +158,17 @@ impl Visitor {
         self.receive(url, response)
     }
 
+    /// Like [`Self::post`], but gives the confirmation if the response asks for one.
+    #[track_caller]
+    pub fn post_confirmed(&self, path: &str, fields: &[(&str, &str)]) -> Page {
+        let page = self.post(path, fields);
+        let Some((_, rest)) = page.body.split_once("name=\"confirmed\" value=\"") else {
+            return page;
+        };
+        let (sentence, _) = rest.split_once('"').expect("the attribute ends");
+        self.post(path, &[fields, &[("confirmed", sentence)]].concat())
+    }
+
     /// Follows redirects, and returns the final page.
     #[track_caller]
     pub fn follow(&self, mut page: Page) -> Page {

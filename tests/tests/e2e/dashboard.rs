@@ -13,4 +13,5 @@ mod pages;
 mod project_pages;
 mod reports;
 mod responding;
+mod safeguards;
 mod silence_forms;

@@ -15,6 +15,7 @@ use crate::dashboard::{
     wait_for_text,
 };
 use crate::heartbeats::fill;
+use crate::status_pages_form::save_and_publish_names;
 
 /// The inbox of the receiver.
 const HOOK: &str = "hook";
@@ -128,7 +129,7 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     wait_for_heading(&browser, "New status page");
     fill(&browser, &[("title", "Our shop"), ("name", "shop")]);
     browser.press(".offered li button");
-    browser.press("#form button.main");
+    save_and_publish_names(&browser);
     wait_for_heading(&browser, "Our shop");
     let reader = Browser::start();
     reader.open(&browser.text("#page-url"));

@@ -14,6 +14,7 @@ use crate::dashboard::{
 };
 use crate::forms::wait_for_heading;
 use crate::heartbeats::fill;
+use crate::status_pages_form::save_and_publish_names;
 
 const ORDERS: &str = "Orders & <b>carts</b>";
 
@@ -190,7 +191,7 @@ fn a_page_is_built_from_the_overview_and_a_notice_degrades_one_entry() {
         } else {
             wait_for_heading(&browser, "Edit acme");
         }
-        browser.press("#form button.main");
+        save_and_publish_names(&browser);
         wait_for_heading(&browser, "Acme");
     }
 

@@ -14,7 +14,7 @@ use vigilmon_tests::{namespaces, wait};
 use crate::dashboard::{WAIT_TIMEOUT, wait_for_text};
 use crate::forms::wait_for_heading;
 use crate::heartbeats::{add, fill, status_is};
-use crate::status_pages_form::ADD_ALL;
+use crate::status_pages_form::{ADD_ALL, save_and_publish_names};
 
 /// An untrusted project can check only public addresses. This one is on the loopback interface of the
 /// test's network namespace.
@@ -174,7 +174,7 @@ fn a_status_page_is_published(fixture: &SignUpFixture, browser: &Browser) {
     browser.open(&fixture.url("/new/status-page"));
     fill(browser, &[("title", "Shop status"), ("name", "shop")]);
     browser.press(ADD_ALL);
-    browser.press("#form button.main");
+    save_and_publish_names(browser);
     wait_for_heading(browser, "Shop status");
     let url = browser.text("#page-url");
     assert_eq!(url, fixture.up.url("/status/shop"));
@@ -209,6 +209,7 @@ fn the_colleague_is_invited_and_joins(
 
 fn a_token_stays_visible_during_live_updates(fixture: &SignUpFixture, browser: &Browser) {
     browser.open(&fixture.url("/settings/tokens"));
+    fill(browser, &[("label", "deploy")]);
     browser.press("#create button");
     wait_for_text(browser, "#made-secret", "vtk_");
     assert_eq!(browser.accessibility_findings(), [""; 0]);

@@ -52,12 +52,27 @@ fn expand_details(browser: &Browser) {
     browser.eval("document.querySelectorAll('main details').forEach(one => one.open = true)");
 }
 
+/// Saves a status page that has an entry without a public name.
+pub(crate) fn save_and_publish_names(browser: &Browser) {
+    browser.press("#form button.main");
+    wait::until_true("the form asks for a confirmation", WAIT_TIMEOUT, || {
+        browser.text(".confirmation").contains("Visitors will see")
+    });
+    let errors = browser.errors();
+    assert!(
+        !errors.is_empty() && errors.iter().all(|it| it.contains("422")),
+        "{errors:?}"
+    );
+    browser.press(".confirmation input");
+    browser.press("#form button.main");
+}
+
 /// Creates a status page with all monitors, and waits for its management page.
 fn create_page(up: &Up, browser: &Browser, title: &str) {
     browser.open(&up.url("/new/status-page"));
     write(browser, "title", title);
     browser.press(ADD_ALL);
-    browser.press("#form button.main");
+    save_and_publish_names(browser);
     wait_for_heading(browser, title);
 }
 
@@ -113,7 +128,7 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
         "document.querySelector('[aria-label=\"Public name of demo-job\"]').placeholder";
     assert_eq!(browser.eval(untouched), "demo-job");
     assert!(browser.text(".entry-rows").contains("Visitors see"));
-    browser.press("#form button.main");
+    save_and_publish_names(&browser);
 
     wait_for_heading(&browser, "Acme");
     let published = get(&up.url("/status/acme/summary.json")).unwrap().body;
@@ -200,13 +215,11 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
     ] {
         write(&browser, field, text);
     }
-    browser.press("#form button.main");
+    save_and_publish_names(&browser);
     wait_for_heading(&browser, "Acme");
     let url = browser.text("#page-url");
     assert!(url.starts_with("http://status.example.com:"), "{url}");
-    let errors = browser.errors();
-    assert_eq!(errors.len(), 1, "{errors:?}");
-    assert!(errors[0].contains("422"), "{errors:?}");
+    assert_eq!(browser.errors(), [""; 0]);
 
     // The edit form contains the stored logo.
     browser.press(".button-row a[href$='/edit']");

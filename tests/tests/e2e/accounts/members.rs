@@ -283,7 +283,7 @@ fn a_demotion_revokes_derived_admin_access_in_all_projects_and_lists_the_other_t
 
     let demotion = [("email", DEV), ("role", "editor")];
     let page = Visitor::operator(&up)
-        .post("/settings/members/role", &demotion)
+        .post_confirmed("/settings/members/role", &demotion)
         .shows("revoked the admin token pipeline in default")
         .shows("revoked the admin token tenant in acme")
         .shows("canceled the invitation of friend@example.com")

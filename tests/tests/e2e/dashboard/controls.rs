@@ -61,7 +61,9 @@ fn only_the_delivered_opening_of_an_open_incident_can_be_resent() {
     let ping = ok(&cli, "heartbeat add job --every 1h");
     background::get(&format!("{}/fail", ping.trim())).unwrap();
     let (test, opening) = (sent("test"), sent("opened"));
-    let form = [("delivery", opening.as_str()), SURE];
+    let incident = json(&cli, "incident list");
+    let incident = ("incident", incident[0]["id"].as_str().unwrap());
+    let form = [("delivery", opening.as_str()), incident, SURE];
     assert_eq!(operator.get(&page).body.matches(&action).count(), 1);
     assert_denied(&up, "viewer", &page, &action, &form);
     let tenant = sign_in_as(&up, "acme", "admin");
@@ -70,9 +72,9 @@ fn only_the_delivered_opening_of_an_open_incident_can_be_resent() {
         .expect(404);
 
     let (editor, before) = (sign_in_as(&up, "default", "editor"), hook.hits().len());
-    editor.post(&action, &form[..1]).expect(422);
+    editor.post(&action, &form[..2]).expect(422);
     editor
-        .post(&action, &[("delivery", &test), SURE])
+        .post(&action, &[("delivery", &test), incident, SURE])
         .expect(409);
     editor.post(&action, &form).expect(303);
     assert_eq!(hook.hits().len(), before + 1);

@@ -44,7 +44,10 @@ fn pages_redirects_and_links_stay_in_the_project_of_the_path() {
     for project in ["acme", "other"] {
         cli.ok(&["project", "add", project]);
     }
-    let created = operator.post("/projects/acme/settings/tokens", &[("role", "editor")]);
+    let created = operator.post(
+        "/projects/acme/settings/tokens",
+        &[("label", "ci"), ("role", "editor")],
+    );
     let tenant = Visitor::with_token(&up, secret(&created));
 
     redirects(tenant.get("/"), "/projects/acme/");
@@ -304,7 +307,10 @@ fn a_tenant_sees_its_limits_and_failures_and_gets_a_join_token_without_the_cli()
     tenant.get(incident.unwrap()).expect(200);
     assert!(!operator.get("/").body.contains(FAILING));
 
-    let token = tenant.post(&at("/settings/tokens"), &[("role", "admin")]);
+    let token = tenant.post(
+        &at("/settings/tokens"),
+        &[("label", "own"), ("role", "admin")],
+    );
     let route = "/agent-tokens?project=acme";
     let instructions = || {
         let page = tenant.get(&at("/agents"));

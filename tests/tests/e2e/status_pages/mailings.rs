@@ -317,6 +317,22 @@ fn an_unavailable_server_skips_nobody_and_a_rejection_affects_one_recipient() {
 }
 
 #[test]
+fn the_failed_emails_of_a_post_are_reported_after_a_restart() {
+    let mut acme = Acme::start(3, "");
+    acme.smtp.refuse(&[
+        (&address(1), "550 5.1.1 user is unknown"),
+        (&address(3), "550 5.1.1 user is unknown"),
+    ]);
+    acme.post("First");
+    acme.wait_for_error("2 emails about post 1 failed, most recently at 20");
+    acme.smtp.refuse(&[]);
+    acme.up.start_again(&acme.options);
+    acme.post("Second");
+    acme.wait_until_sent();
+    acme.wait_for_error("2 emails about post 1 failed");
+}
+
+#[test]
 fn an_exhausted_provider_quota_delays_alerts_and_mailings_without_losing_them() {
     const QUOTA: &str = "550 5.4.5 Daily user sending limit exceeded";
     let acme = Acme::start(2, "");

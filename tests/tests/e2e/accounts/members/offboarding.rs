@@ -112,7 +112,7 @@ fn admins_who_demote_themselves_leave_a_way_to_administer_the_project() {
         .post("/projects/acme/settings/tokens", &token)
         .expect(200);
     let demotion = [("email", "owner@example.com"), ("role", "viewer")];
-    let page = owner.post("/projects/acme/settings/members/role", &demotion);
+    let page = owner.post_confirmed("/projects/acme/settings/members/role", &demotion);
     page.expect(409).shows("is the last admin");
 
     let add = "token add --role admin --label";
@@ -121,12 +121,12 @@ fn admins_who_demote_themselves_leave_a_way_to_administer_the_project() {
     run(&lasting, "token revoke local-admin");
     let demotion = [("email", DEV), ("role", "viewer")];
     for form in ["/settings/members/role", "/settings/members/remove"] {
-        let page = dev.post(form, &demotion).expect(409);
+        let page = dev.post_confirmed(form, &demotion).expect(409);
         page.shows("dev@example.com is the last admin. Give");
     }
     let invitation = link(&lasting, "member invite second@example.com --role admin");
     Visitor::join(&up, &invitation);
-    let page = dev.post("/settings/members/role", &demotion);
+    let page = dev.post_confirmed("/settings/members/role", &demotion);
     page.shows("revoked the admin token").shows("expiring");
     run(&lasting, "token list");
     fails(&expiring, "token list", 5);
