@@ -16,6 +16,10 @@ const PING_PATHS: [&str; 5] = [
     "/api/heartbeat/",
     "/api/heartbeats/",
 ];
+/// A slash as it is written in text, in a form and in JSON.
+const SLASHES: [&str; 4] = ["/", "%2F", "%2f", "\\/"];
+/// Ends the line that replaces the middle of an oversized body.
+const OMITTED: &str = " bytes omitted ...]\n";
 
 /// The bytes to store for a body of `size` bytes: all of them, or its beginning, a line that marks
 /// the omission, and its end. `held` is the body, or at least [`BODY_KEPT_MAX`] bytes from each end.
@@ -26,7 +30,7 @@ pub fn stored_output(held: &[u8], size: u64) -> Vec<u8> {
     }
     let marker = |kept: usize| {
         let omitted = size.saturating_sub(u64::try_from(kept).unwrap_or(u64::MAX));
-        format!("\n[... {omitted} bytes omitted ...]\n")
+        format!("\n[... {omitted}{OMITTED}")
     };
     let head = &held[..next_character(held, HEAD_KEPT)];
     // The marker's length depends on the number in it, so the tail shrinks until everything fits.
@@ -115,14 +119,20 @@ fn with_last_lines(
     select(&mut lines)
 }
 
-/// A stored body for someone who must not see ping URLs. Only the lines with one are changed.
+/// A stored body for someone who must not see ping URLs. Only the lines with one are changed, and
+/// the word after an omission, which can be the end of one.
 #[must_use]
 pub fn redacted_output(output: &[u8]) -> Vec<u8> {
     let mut redacted = Vec::with_capacity(output.len());
+    let mut is_cut = false;
     for line in output.split_inclusive(|byte| matches!(byte, b'\n' | b'\r')) {
         let (content, end) = line.split_at(line.trim_ascii_end().len());
         let visible = visible_text(&String::from_utf8_lossy(content));
-        match without_ping_urls(&visible) {
+        let safe = match std::mem::replace(&mut is_cut, line.ends_with(OMITTED.as_bytes())) {
+            true => format!("…{}", visible.trim_start_matches(|c| c != ' ')),
+            false => visible.clone(),
+        };
+        match without_ping_urls(&safe) {
             same if same == visible => redacted.extend(line),
             changed => redacted.extend(changed.as_bytes().iter().chain(end)),
         }
@@ -149,9 +159,10 @@ fn without_colors(line: &str) -> String {
 /// Redacts ping URLs, which `set -x` and `curl -v` write to a log.
 pub(super) fn without_ping_urls(line: &str) -> String {
     let redacted = |word: &str| {
-        let secret = PING_PATHS
-            .iter()
-            .filter_map(|path| Some(word.find(path)? + path.len()))
+        let slashes = SLASHES.iter().filter(|slash| word.contains(**slash));
+        let paths = slashes.flat_map(|slash| PING_PATHS.map(|path| path.replace('/', slash)));
+        let secret = paths
+            .filter_map(|path| Some(word.find(&path)? + path.len()))
             .min();
         secret.map_or_else(|| word.to_owned(), |at| format!("{}…", &word[..at]))
     };
@@ -161,6 +172,22 @@ pub(super) fn without_ping_urls(line: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn encoded_and_truncated_ping_urls_are_redacted() {
+        for (stored, shown) in [
+            ("msg=x%2Fping%2FSECRET", "msg=x%2Fping%2F…"),
+            (r"x\/api\/push\/SECRET ok", r"x\/api\/push\/… ok"),
+            ("x/p/SECRET,x/ping/SECRET", "x/p/…"),
+            (
+                "[... 9 bytes omitted ...]\nng/SECRET ok\nend",
+                "[... 9 bytes omitted ...]\n… ok\nend",
+            ),
+            ("\u{1b}[31mno\0 URL \r\n", "\u{1b}[31mno\0 URL \r\n"),
+        ] {
+            assert_eq!(redacted_output(stored.as_bytes()), shown.as_bytes());
+        }
+    }
 
     #[test]
     fn oversized_output_keeps_both_ends_and_counts_the_rest() {

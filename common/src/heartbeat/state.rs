@@ -110,7 +110,7 @@ impl HeartbeatState {
         let last = bodies.last().map_or(0, |body| body.seq);
         if ping.body_kept > 0 && ping.seq > last {
             if bodies.capacity() == 0 {
-                bodies.reserve_exact(BODIES_KEPT + 1);
+                bodies.reserve_exact(BODIES_KEPT + 2);
             }
             bodies.push(StoredBody {
                 seq: ping.seq,

@@ -48,7 +48,7 @@ pub struct Progress {
     pub failed: Option<FailedEmails>,
 }
 
-/// The emails that were given up, of the job that last had one.
+/// The emails that failed permanently, in the latest job with such a failure.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct FailedEmails {
     pub job: u64,
@@ -140,7 +140,7 @@ impl Progress {
         retry.is_some()
     }
 
-    /// Records that one of the job's emails is given up.
+    /// Records that one of the job's emails has failed permanently.
     pub fn record_failure(&mut self, job: &Job, error: String, now: Time) {
         let earlier = self.failed.as_ref().filter(|it| it.job == job.number);
         self.failed = Some(FailedEmails {

@@ -40,7 +40,7 @@ pub(crate) async fn body(ctx: &Viewer, request: v1::GetPingBodyRequest) -> Resul
                 reference: format!("{number} of {name}"),
                 message: format!(
                     "the body of ping {number} of heartbeat `{name}` does not exist; only the last 10 \
-                     bodies among a heartbeat's last 100 pings are retained, and that of the last failure"
+                     bodies and the last failure's body are retained, among a heartbeat's last 100 pings"
                 ),
             }
         })?;

@@ -1,5 +1,7 @@
 //! What deleting monitors or heartbeats would do to the objects that refer to them.
 
+use std::collections::BTreeSet;
+
 use vigilmon_common::incident::Subject;
 use vigilmon_common::notify::unrouted::Watched;
 use vigilmon_common::objective::Relabeling;
@@ -25,7 +27,8 @@ fn unresolved_pages(ctx: &Viewer, removed: &[Watched<'_>]) -> Vec<String> {
         Subject::Monitor(facts) => Some(facts.id),
         Subject::System(_) => None,
     });
-    let down = Vec::from_iter(subjects.filter(|id| removed.iter().any(|it| it.id == *id)));
+    let removed = BTreeSet::from_iter(removed.iter().map(|it| it.id));
+    let down = BTreeSet::from_iter(subjects.filter(|id| removed.contains(id)));
     let directory = ctx.directory();
     let pages = directory.status_pages().values().map(|it| &it.page);
     pages

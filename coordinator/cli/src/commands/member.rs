@@ -106,7 +106,7 @@ async fn invite(args: &RoleArgs, client: &Client, format: Format) -> Result<u8, 
     let invitation = client.members().create_invitation(request).await?;
     let invitation = invitation.into_inner();
     let email = &invitation.email;
-    let value = json!({ "email": email, "role": role(invitation.role()), "url": invitation.url });
+    let value = json!({ "email": email, "role": role(invitation.role()), "url": invitation.url, "emailed": invitation.emailed });
     let invited = format!("invited {email}");
     done(format, invitation.url.as_ref().unwrap_or(&invited), &value);
     if format == Format::Table {

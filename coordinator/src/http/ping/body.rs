@@ -43,6 +43,7 @@ impl ReceivedBody {
     /// because a wrong one could turn a failure into a success.
     pub(super) fn into_utf8(mut self) -> Self {
         if let Some(text) = text::from_utf16(&self.held) {
+            // A size above the limit marks an unread rest, so the conversion must not cross it.
             if self.size <= BODY_READ_MAX {
                 let size = self.size - self.held.len() as u64 + text.len() as u64;
                 self.size = size.min(BODY_READ_MAX);

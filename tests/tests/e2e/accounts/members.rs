@@ -216,7 +216,7 @@ fn an_untrusted_project_invites_only_by_email_and_within_its_quota() {
     mail.refuse(&[("gone@example.com", "550 no such user")]);
     up.stop();
     up.start_again(&options().smtp(&mail));
-    let hidden = json!({ "email": DEV, "role": "editor", "url": null });
+    let hidden = json!({ "email": DEV, "role": "editor", "url": null, "emailed": true });
     assert_eq!(run(&acme, invite), hidden);
     let url = mail.link_to(DEV, 0);
     Visitor::join(&up, &url);

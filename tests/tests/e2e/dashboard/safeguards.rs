@@ -218,12 +218,18 @@ fn a_customers_report_is_widened_only_after_a_confirmation() {
         422,
         "to stop the report, delete the channel",
     );
-    for (change, label, before) in [
-        (("report.labels", ""), "Report on all monitors", "customer"),
+    for (change, label, before, target) in [
+        (
+            ("report.labels", ""),
+            "Report on all monitors",
+            "customer",
+            "99",
+        ),
         (
             ("report.only", "false"),
             "Send alerts to this channel",
             "only: true",
+            "98",
         ),
     ] {
         let asked = submit(&[change]);
@@ -231,7 +237,7 @@ fn a_customers_report_is_widened_only_after_a_confirmation() {
         assert!(ok(&up.cli(), "export").contains(before));
         assert!(confirm(&editor, edit, &asked, &[]).status < 400);
         assert!(!ok(&up.cli(), "export").contains(before));
-        assert!(submit(&[("report.target", &format!("99.{}", label.len()))]).status < 400);
+        assert!(submit(&[("report.target", target)]).status < 400);
     }
 }
 

@@ -202,7 +202,8 @@ impl ProjectFleet<'_> {
                 subscriber,
             };
             let is_retried = state.progress.record(delivery, outcome, now);
-            if outcome != Outcome::Sent && !is_retried {
+            let is_canceled = state.mailings.jobs.iter().all(|it| it.number != job.number);
+            if outcome != Outcome::Sent && !is_retried && !is_canceled {
                 let error = std::mem::take(&mut state.last_error);
                 state.progress.record_failure(job, error, now);
             }

@@ -493,8 +493,9 @@ impl<M: Default + 'static> Form<M> {
                 {
                     text.clone_from(kept);
                 } else if shows_mask && (is_in_hidden_value || has_leftover_mask(leaf.key, text)) {
-                    let remedy =
-                        format!("remove the {MASK}, or use the CLI to store this character");
+                    let remedy = format!(
+                        "enter the whole value without the {MASK}, including its secrets, or use the CLI to store this character"
+                    );
                     problems.add(&leaf.path, "the new value contains the placeholder", remedy);
                 }
             }

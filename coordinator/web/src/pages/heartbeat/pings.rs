@@ -223,7 +223,7 @@ pub(super) fn bar_chart(
     Bars::from_values(all, label)
 }
 
-/// Serves the stored body unchanged, as plain text.
+/// Serves the stored body, as plain text.
 pub(crate) async fn body(
     State(pages): State<Pages>,
     ctx: Viewer,

@@ -233,7 +233,7 @@ async fn handle_form(
     }
 }
 
-/// Asks before the page shows the own name of a further monitor, which can contain an internal host.
+/// Requires a confirmation before the page publishes another monitor's name, which can contain an internal host.
 fn confirmation(
     request: &FormRequest<'_, v1::StatusPage>,
     values: &FormValues,
@@ -246,7 +246,7 @@ fn confirmation(
     let mut names = Vec::new();
     for line in values.lines(ENTRIES) {
         let entry = EntryParts::of(&line);
-        if entry.public.is_none_or(str::is_empty)
+        if entry.public.is_none()
             && let Some((id, name)) = resources.find_watched(entry.name)
             && !listed
                 .iter()

@@ -371,7 +371,7 @@ async fn handle_submit(
     }
 }
 
-/// Asks before a channel that may be a customer's receives information about all monitors.
+/// Requires a confirmation before a channel that may be a customer's receives information about all monitors.
 fn confirmation(
     mode: &FormMode<v1::Channel>,
     channel: &v1::Channel,
