@@ -506,7 +506,10 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
     });
     let attempted = found.iter().map(|d| Delivery {
         what: name(&d.channel),
-        resend: Resend::of(ctx, d),
+        resend: Resend::of(ctx, d).map(|it| Resend {
+            is_on_incident: true,
+            ..it
+        }),
         event: event_label(&d.event),
         at: Some(HtmlTime::at(d.at)),
         attempt: d.attempt,

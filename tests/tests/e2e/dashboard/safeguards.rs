@@ -218,6 +218,8 @@ fn a_customers_report_is_widened_only_after_a_confirmation() {
         422,
         "to stop the report, delete the channel",
     );
+    let both = submit(&[("report.labels", ""), ("report.only", "false")]);
+    assert_shows(&both, 422, "and heartbeat. This report covers");
     for (change, label, before, target) in [
         (
             ("report.labels", ""),
@@ -390,12 +392,13 @@ fn an_old_alert_can_be_resent_from_its_incident() {
         "/alerts/channels/{}/resend",
         channel["id"].as_str().unwrap()
     );
-    operator
-        .post(
-            &action,
-            &[("delivery", &delivery), ("incident", id), ("sure", "yes")],
-        )
-        .expect(303);
+    let form = [
+        ("delivery", &*delivery),
+        ("incident", id),
+        ("back", "incident"),
+        ("sure", "yes"),
+    ];
+    assert_eq!(operator.post(&action, &form).location(), Some(&*incident));
     assert_eq!(hook.hits().len(), 2);
 }
 

@@ -382,19 +382,22 @@ fn confirmation(
         FormMode::New { .. } => None,
     };
     let report = channel.report.as_ref()?;
-    let covers_all = report.every() != v1::ReportFrequency::Off && report.labels.is_empty();
-    let (sentence, label) = match report.only {
-        Some(true) if covers_all && limited.is_none_or(|it| !it.labels.is_empty()) => (
-            "This report covers every monitor and heartbeat in the project. For one customer, enter a label.",
-            "Report on all monitors",
+    let widens_report = report.every() != v1::ReportFrequency::Off
+        && report.labels.is_empty()
+        && limited.map_or(report.only(), |it| !it.labels.is_empty());
+    let gains_alerts = limited.is_some() && report.only == Some(false);
+    let all = "This report covers every monitor and heartbeat in the project. For one customer, enter a label.";
+    let alerts = "This channel can then receive alerts about every monitor and heartbeat.";
+    let (sentence, label) = match (widens_report, gains_alerts) {
+        (true, true) => (
+            format!("{alerts} {all}"),
+            "Send alerts, and report on all monitors",
         ),
-        Some(false) if limited.is_some() => (
-            "This channel can then receive alerts about every monitor and heartbeat.",
-            "Send alerts to this channel",
-        ),
-        _ => return None,
+        (true, false) => (all.to_owned(), "Report on all monitors"),
+        (false, true) => (alerts.to_owned(), "Send alerts to this channel"),
+        (false, false) => return None,
     };
-    Confirmation::pending(sentence, label, values.one(CONFIRMED))
+    Confirmation::pending(&sentence, label, values.one(CONFIRMED))
 }
 
 /// Sends a test notification, and returns a warning unless it arrives. An error is a warning too,

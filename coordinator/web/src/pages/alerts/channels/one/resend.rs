@@ -20,6 +20,8 @@ pub(crate) struct Resend {
     pub(crate) incident: IncidentId,
     pub(crate) channel: Name,
     pub(crate) channel_path: String,
+    /// Whether to return to the incident's page instead of the channel's.
+    pub(crate) is_on_incident: bool,
 }
 
 impl Resend {
@@ -32,6 +34,7 @@ impl Resend {
                 .filter(|_| is_current_opening(ctx, record))?,
             channel: ctx.channel_name(record.channel)?,
             channel_path: path(record.channel),
+            is_on_incident: false,
         })
     }
 }
@@ -67,12 +70,16 @@ pub(super) async fn submit(
         resent.detail
     );
     let warnings = Vec::from_iter((!resent.delivered).then_some(failure));
+    let back = match values.one("back") {
+        "incident" => format!("/incidents/{}", incident.id),
+        _ => path(channel.id),
+    };
     let frame = Frame::new(pages, ctx, "alerts", "Channel");
     Ok(saved::respond(
         frame,
         render_mode,
         "Alert not delivered yet",
-        &path(channel.id),
+        &back,
         warnings,
     ))
 }
