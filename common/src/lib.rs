@@ -20,6 +20,8 @@ pub mod maintenance;
 pub mod notify;
 pub mod objective;
 mod operations;
+mod pattern_budget;
+mod public_text;
 pub mod references;
 pub mod removal;
 pub mod report;

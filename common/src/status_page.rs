@@ -34,7 +34,6 @@ pub use draft::{
 pub use links::{Text, parts};
 pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};
 pub use post::post_text;
-pub(crate) use post::public_text;
 pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, text};
 pub use status::{EntryStatus, Inactivity};
 pub use status::{PageEntryStatus, PublicStatus};

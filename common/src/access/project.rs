@@ -11,7 +11,6 @@ use vigilmon_model::name::{REGION_MAX, Region};
 use vigilmon_model::problem::InvalidKeyword;
 use vigilmon_model::time::Time;
 
-mod pattern_budget;
 pub mod quota;
 mod suspension;
 

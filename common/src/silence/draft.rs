@@ -20,7 +20,7 @@ use super::schedule::possible_instants;
 use super::{End, Schedule, Silence, Window};
 use crate::heartbeat::{Cron, TIME_ZONE_DEFAULT};
 use crate::notify::route::{self, RouteNames};
-use crate::status_page::public_text;
+use crate::public_text::public_text;
 
 /// The longest continuous silence, so that a forgotten one ends.
 const DURATION_MAX: Duration = Duration::from_hours(30 * 24);

@@ -16,8 +16,9 @@ use vigilmon_model::{duration, server_names};
 use super::notice::PageDetails;
 use super::{
     Accent, Component, Language, Logo, NOTIFY_AFTER_DEFAULT, PageEntry, PasswordHash, Slug,
-    StatusPage, public_text,
+    StatusPage,
 };
+use crate::public_text::public_text;
 
 /// The maximum number of entries on a page.
 pub const ENTRIES_MAX: usize = 200;

@@ -2,9 +2,10 @@
 //!
 //! [`super::notice`] groups them into notices.
 
-use vigilmon_model::name::composed;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
+
+use crate::public_text::public_text;
 
 /// The number of posts kept per page of a trusted project. Older ones are deleted.
 pub const POSTS_MAX: usize = 2_000;
@@ -50,25 +51,4 @@ pub fn post_text(input: &str, problems: &mut Problems) -> String {
         problems.add("text", cause, "enter a message of at most 8,000 characters");
         String::new()
     })
-}
-
-/// Like [`text`], with a limit of `max` characters.
-pub(crate) fn public_text(input: &str, max: usize) -> Result<String, String> {
-    let text = input.replace("\r\n", "\n").replace('\r', "\n");
-    let text = composed(text.trim()).into_owned();
-    let count = text.chars().count();
-    let control = text
-        .chars()
-        .find(|c| c.is_control() && !matches!(c, '\n' | '\t'));
-    match (count, control) {
-        (0, _) => Err("is empty".to_owned()),
-        _ if count > max => Err(format!(
-            "is too long ({count} characters; the limit is {max})"
-        )),
-        (_, Some(control)) => Err(format!(
-            "contains the control character U+{:04X}, which cannot be displayed",
-            u32::from(control)
-        )),
-        _ => Ok(text),
-    }
 }

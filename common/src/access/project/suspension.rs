@@ -10,7 +10,7 @@ use vigilmon_model::problem::Problems;
 use vigilmon_model::redact::reject_token;
 
 use super::Project;
-use crate::status_page::public_text;
+use crate::public_text::public_text;
 
 /// The longest reason, in characters.
 const REASON_MAX: usize = 200;

@@ -9,9 +9,9 @@ use vigilmon_model::monitor::{MonitorDraft, MonitorSpec};
 use vigilmon_model::name::composed;
 use vigilmon_model::problem::Problems;
 
-use super::Project;
 use crate::notify::channel::Route;
 use crate::notify::route::RouteDraft;
+use crate::project::Project;
 
 /// The highest total [cost](pattern_cost), which takes about a second to compile.
 const BUDGET: usize = 32;
