@@ -17,6 +17,8 @@ use crate::tree::{Entry, Location, Node, Value};
 
 /// Top-level keys with this prefix are ignored, so they can hold YAML anchors.
 pub const EXTENSION_PREFIX: &str = "x-";
+/// The key in which `vigilmon import` lists the assertions that it could not convert. It is never valid.
+pub const UNCONVERTED: &str = "unconverted";
 
 /// The errors in one object: their locations and messages, and the affected key paths.
 #[derive(Default)]
@@ -381,6 +383,11 @@ fn expected(expected_type: &str, node: &Node) -> String {
 }
 
 pub fn unknown(noun: &str, names: &[&'static str], key: &str) -> String {
+    if key == UNCONVERTED {
+        return "the import could not convert this assertion; add an equivalent or accept its loss, and \
+                then delete this line"
+            .to_owned();
+    }
     let shown = excerpt(key);
     if let Some(known) = nearest(names, key) {
         return format!("unknown {noun} key `{shown}`; did you mean `{known}`?");

@@ -233,9 +233,15 @@ fn grpc(probe: &Probe, settings: &Value) -> Object {
 fn warn_unsupported(monitor: &mut Object, settings: &Value, handled: &[&[&str]]) {
     for (key, value) in settings.entries() {
         if is_set(value) && !handled.iter().any(|keys| keys.contains(&key.as_str())) {
-            monitor.warn(format!(
-                "`{key}` is not supported; the check runs without it"
-            ));
+            let warning = format!("`{key}` is not supported; the check runs without it");
+            // These are the CEL expressions and `expect_bytes`.
+            match key.starts_with("fail_if_") || key.starts_with("expect") {
+                true => monitor.drop_assertion(
+                    &format!("{key}: {}", value.text().unwrap_or_default()),
+                    warning,
+                ),
+                false => monitor.warn(warning),
+            }
         }
     }
 }

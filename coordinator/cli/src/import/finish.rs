@@ -8,6 +8,7 @@ use vigilmon_common::time::Time;
 use vigilmon_proto::keys::{
     CHANNEL, HEARTBEAT, MAINTENANCE, MONITOR, ROUTE, STATUS_PAGE, Table, ValueType,
 };
+use vigilmon_yaml::check::UNCONVERTED;
 
 use super::names::{SYSTEM_ROUTE, Taken};
 use super::report::Report;
@@ -227,7 +228,7 @@ impl Object {
         Document::Map(entries)
     }
 
-    /// Like [`Self::document`], with keys in the order of the YAML reference.
+    /// Like [`Self::document`], with keys in the order of the YAML reference, and the unconverted assertions.
     pub(super) fn sorted_document(&self) -> Document {
         let mut document = self.document();
         match self.kind {
@@ -237,6 +238,11 @@ impl Object {
             Kind::Heartbeat => sort(&mut document, &HEARTBEAT),
             Kind::StatusPage => sort(&mut document, &STATUS_PAGE),
             Kind::Maintenance => sort(&mut document, &MAINTENANCE),
+        }
+        if let Document::Map(entries) = &mut document
+            && !self.unconverted.is_empty()
+        {
+            entries.push((UNCONVERTED.to_owned(), self.unconverted.join("; ").into()));
         }
         document
     }

@@ -134,6 +134,8 @@ pub(crate) struct Object {
     pub(super) references: Vec<(&'static str, Id)>,
     pub(super) entries: Vec<PageEntry>,
     pub(super) warnings: Vec<String>,
+    /// The original text of each assertion that is not checked.
+    pub(super) unconverted: Vec<String>,
     /// Whether it has a lost or doubtful value that only a warning about the whole import reports.
     pub(super) is_inexact: bool,
     /// Why it is not imported.
@@ -159,6 +161,7 @@ impl Object {
             references: Vec::new(),
             entries: Vec::new(),
             warnings: Vec::new(),
+            unconverted: Vec::new(),
             is_inexact: false,
             skipped: None,
         }
@@ -211,6 +214,13 @@ impl Object {
         if !self.warnings.contains(&text) {
             self.warnings.push(text);
         }
+    }
+
+    /// Records an assertion that has no equivalent, and adds a warning. `apply` rejects the monitor until
+    /// the user has decided about it, because the monitor could stay up during an outage.
+    pub(crate) fn drop_assertion(&mut self, original: &str, warning: impl Into<String>) {
+        self.unconverted.push(one_line(original));
+        self.warn(warning);
     }
 
     /// Adds a label. The values of a repeated key are joined with commas.

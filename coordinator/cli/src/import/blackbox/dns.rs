@@ -94,7 +94,7 @@ pub(super) fn monitor(probe: &Probe, settings: &Value) -> Result<Object, String>
                 }
                 match address_in(regex).filter(|_| is_required && has_addresses) {
                     Some(address) => require(&mut monitor, key, regex, address),
-                    None => monitor.warn(format!(
+                    None => monitor.drop_assertion(&format!("{section}.{key}: {regex}"), format!(
                         "`{regex}` in `{section}.{key}` is not checked; `answer` can require exact \
                          records"
                     )),
@@ -144,7 +144,7 @@ fn address_in(regex: &str) -> Option<Address> {
 fn require(monitor: &mut Object, key: &str, regex: &str, Address { ip, is_exact }: Address) {
     monitor.options.push("answer", ip.to_string());
     if key == "fail_if_not_matches_regexp" {
-        monitor.warn(format!(
+        monitor.drop_assertion(&format!("{}.{key}: {regex}", SECTIONS[0]), format!(
             "the answer must contain {ip}, but its other records are not compared with `{regex}`"
         ));
     } else if !is_exact {

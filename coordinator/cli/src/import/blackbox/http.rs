@@ -260,7 +260,10 @@ fn body_assertions(monitor: &mut Object, settings: &Value) {
             match pattern::from_go(if regex.is_empty() { "^" } else { regex }) {
                 Ok(regex) => monitor.options.push(option, regex),
                 Err(reason) => {
-                    monitor.warn(format!("`{regex}` in `{key}` is not checked: {reason}"))
+                    monitor.drop_assertion(
+                        &format!("{key}: {regex}"),
+                        format!("`{regex}` in `{key}` is not checked: {reason}"),
+                    );
                 }
             }
         }
@@ -279,7 +282,8 @@ fn header_assertions(monitor: &mut Object, settings: &Value) {
     ] {
         for assertion in settings.get(key).items() {
             let name = assertion.get("header").text().unwrap_or_default();
-            let literal = Literal::of(assertion.get("regexp").text().unwrap_or_default());
+            let regex = assertion.get("regexp").text().unwrap_or_default();
+            let literal = Literal::of(regex);
             let is_required = !is_true(assertion.get("allow_missing"));
             let is_exact = literal.extent == Extent::Whole && !literal.text.is_empty();
             if must_match && is_required && is_exact {
@@ -297,7 +301,7 @@ fn header_assertions(monitor: &mut Object, settings: &Value) {
                 monitor.options.push("expect_header", format!("{name}:"));
             }
             if !(must_match && literal.matches_everything()) {
-                monitor.warn(format!(
+                monitor.drop_assertion(&format!("{key}: {name}: {regex}"), format!(
                     "`{key}` is not supported, so the value of the `{name}` header is not checked; \
                      `expect_header` can require an exact value"
                 ));

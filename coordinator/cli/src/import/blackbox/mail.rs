@@ -112,17 +112,18 @@ impl Protocol {
                      always failed; the monitor is up if the server is healthy"
                 )),
                 Step::Expect(regex) if !matches_any(regex, &replies) => {
-                    unchecked.push(format!("`{regex}`"));
+                    unchecked.push(regex);
                 }
                 Step::Expect(_) | Step::Send(_) | Step::StartTls => {}
             }
         }
-        if !unchecked.is_empty() {
-            monitor.warn(format!(
-                "the {} check requires positive replies, but does not compare them with {}",
+        for regex in &unchecked {
+            let warning = format!(
+                "the {} check requires positive replies, but does not compare them with `{}`",
                 self.check_type,
-                unchecked.join(" or ")
-            ));
+                unchecked.join("` or `")
+            );
+            monitor.drop_assertion(&format!("expect: {regex}"), warning);
         }
     }
 }

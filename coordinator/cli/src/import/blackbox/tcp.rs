@@ -90,22 +90,28 @@ fn first_exchange(monitor: &mut Object, steps: &[Step<'_>]) {
         expect(monitor, regex);
         rest = tail;
     }
-    if rest.contains(&Step::StartTls) {
-        monitor.warn(
+    let warning = match rest.contains(&Step::StartTls) {
+        true => {
             "`starttls` is supported only for SMTP, IMAP and POP3, so the check ends before it and \
-             does not verify the certificate",
-        );
-    } else if !rest.is_empty() {
-        monitor.warn("the steps of `query_response` after the first `expect` are not run");
+             does not verify the certificate"
+        }
+        false => "the steps of `query_response` after the first `expect` are not run",
+    };
+    for step in rest {
+        match step {
+            Step::Expect(regex) => monitor.drop_assertion(&format!("expect: {regex}"), warning),
+            Step::Send(_) | Step::StartTls => monitor.warn(warning),
+        }
     }
 }
 
 fn expect(monitor: &mut Object, regex: &str) {
     let Literal { text, extent } = Literal::of(regex);
     if text.is_empty() {
-        monitor.warn(format!(
-            "`expect` accepts only text, so the response is not compared with `{regex}`"
-        ));
+        monitor.drop_assertion(
+            &format!("expect: {regex}"),
+            format!("`expect` accepts only text, so the response is not compared with `{regex}`"),
+        );
         return;
     }
     let text = pattern::escape_bytes(&text);

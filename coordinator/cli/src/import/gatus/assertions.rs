@@ -96,7 +96,10 @@ pub(super) fn apply(
 
 fn report(condition: &Condition, result: Result<(), Unchecked>, monitor: &mut Object) {
     if let Err(reason) = result {
-        monitor.warn(format!("{} is not checked: {reason}", condition.label));
+        monitor.drop_assertion(
+            &condition.source,
+            format!("{} is not checked: {reason}", condition.label),
+        );
     }
 }
 

@@ -107,6 +107,8 @@ pub(super) struct Condition {
     pub(super) operand: Operand,
     /// Identifies the condition in warnings. It omits body values, which can be secrets.
     pub(super) label: String,
+    /// Its text in the input.
+    pub(super) source: String,
 }
 
 impl Condition {
@@ -114,14 +116,16 @@ impl Condition {
     pub(super) fn parse_entry(source: &str, number: usize, monitor: &mut Object) -> Vec<Self> {
         if let Some(parts) = split_compound(source, "||") {
             let condition = Self::parse_alternatives(&parts, monitor);
-            let outcome = match condition {
-                Some(_) => "each alternative is now accepted",
-                None => "it is not checked",
+            let warning = format!("condition {number} uses `||`, which Gatus does not support");
+            let Some(condition) = condition else {
+                monitor.drop_assertion(source, format!("{warning}; it is not checked"));
+                return Vec::new();
             };
-            monitor.warn(format!(
-                "condition {number} uses `||`, which Gatus does not support; {outcome}"
-            ));
-            return condition.into_iter().collect();
+            monitor.warn(format!("{warning}; each alternative is now accepted"));
+            return vec![Self {
+                source: source.to_owned(),
+                ..condition
+            }];
         }
         let parts = split_compound(source, "&&").inspect(|_| {
             monitor.warn(format!(
@@ -133,11 +137,11 @@ impl Condition {
         for part in parts.unwrap_or_else(|| vec![source]) {
             match Self::parse(part, monitor) {
                 Some(condition) => conditions.push(condition),
-                None if lacks_spaces(part) => monitor.warn(format!(
+                None if lacks_spaces(part) => monitor.drop_assertion(part, format!(
                     "condition {number} is not checked, because Gatus requires spaces around its \
                      operator; add them and import again"
                 )),
-                None => monitor.warn(format!(
+                None => monitor.drop_assertion(part, format!(
                     "condition {number} is not checked: it does not compare a known placeholder \
                      with a value"
                 )),
@@ -187,6 +191,7 @@ impl Condition {
             operator,
             operand,
             label: format!("`{name} {} {shown}`", operator.symbol()),
+            source: source.to_owned(),
         })
     }
 

@@ -54,6 +54,10 @@ pub(super) fn monitor(suite: &Value, import: &mut Import) -> Result<Object, Stri
         for warning in &step.warnings {
             monitor.warn(about_step(index, endpoint, warning));
         }
+        let dropped = step.unconverted.iter();
+        monitor
+            .unconverted
+            .extend(dropped.map(|it| about_step(index, endpoint, it)));
         documents.push(step.options);
     }
     if context.secrets != Fields::default() {

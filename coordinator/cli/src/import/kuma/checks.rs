@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::conditions::Conditions;
+use super::conditions::{self, Conditions};
 use super::tables::{Row, Tables};
 use super::{http, services};
 use crate::import::{Import, Object, units};
@@ -99,11 +99,11 @@ fn port(tables: &Tables, row: &Row, title: &str) -> Result<Object, String> {
     let address = units::host_port(&hostname(row)?, port);
     let mut monitor = Object::monitor(title, "tcp");
     monitor.options.set("address", address);
-    if row
-        .text("expected_tls_alert")
-        .is_some_and(|it| it != "none")
-    {
-        monitor.warn("the expected TLS alert is not checked, only that the port is open");
+    if let Some(alert) = row.text("expected_tls_alert").filter(|it| it != "none") {
+        monitor.drop_assertion(
+            &format!("TLS alert {alert}"),
+            "the expected TLS alert is not checked, only that the port is open",
+        );
         return Ok(monitor);
     }
     // Without expiry notifications, Uptime Kuma performs no handshake.
@@ -173,7 +173,8 @@ fn dns(row: &Row, title: &str) -> Result<Object, String> {
     match Conditions::of(row, "record", "equals") {
         Conditions::None => {}
         Conditions::One(answer) => monitor.options.push("answer", answer),
-        Conditions::Unsupported => monitor.warn(
+        Conditions::Unsupported => monitor.drop_assertion(
+            &conditions::original(row),
             "its conditions are not imported, so any record passes; `answer` lists records that \
              must all be present",
         ),

@@ -32,6 +32,32 @@ impl Conditions {
     }
 }
 
+/// The conditions as Uptime Kuma shows them. Empty if there are none.
+pub(super) fn original(row: &Row) -> String {
+    row.json("conditions")
+        .map_or_default(|tree| tree.as_array().map_or_default(|it| describe(it)))
+}
+
+fn describe(tree: &[Value]) -> String {
+    let mut words = Vec::new();
+    for node in tree {
+        let word = |key: &str| node[key].as_str().unwrap_or_default().to_owned();
+        if !words.is_empty() {
+            words.push(node["andOr"].as_str().unwrap_or("and").to_owned());
+        }
+        words.push(match node["children"].as_array() {
+            Some(children) => format!("({})", describe(children)),
+            None => format!(
+                "{} {} {}",
+                word("variable"),
+                word("operator"),
+                node["value"]
+            ),
+        });
+    }
+    words.join(" ")
+}
+
 fn collect<'a>(tree: &'a [Value], found: &mut Vec<&'a Value>) {
     for node in tree {
         match node["children"].as_array() {

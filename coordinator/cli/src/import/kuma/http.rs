@@ -116,10 +116,13 @@ fn assertions(row: &Row, monitor: &mut Object, import: &mut Import) -> Result<()
         }
         let statuses = statuses.union(&Statuses::range(401, 401));
         monitor.options.set("expect_status", &statuses);
-        monitor.warn(
-            "NTLM authentication is not supported, so status 401 is accepted and the body is not \
-             checked",
-        );
+        let warning = "NTLM authentication is not supported, so status 401 is accepted and the body is not \
+             checked";
+        match row.text("type").as_deref() {
+            Some("keyword") => monitor.drop_assertion(&keyword::original(row), warning),
+            Some("json-query") => monitor.drop_assertion(&json_query::original(row), warning),
+            _ => monitor.warn(warning),
+        }
         return Ok(());
     }
     monitor.options.set("expect_status", &statuses);

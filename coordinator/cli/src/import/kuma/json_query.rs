@@ -9,22 +9,20 @@ use crate::import::{Import, Object, Text, pattern};
 
 /// Adds the assertions, or returns the reason to skip the monitor.
 pub(super) fn convert(row: &Row, monitor: &mut Object, import: &mut Import) -> Result<(), String> {
-    let query = row.trimmed("json_path").unwrap_or_default();
-    let operator = row.trimmed("json_path_operator");
-    let operator = operator.as_deref().unwrap_or("==");
-    let expected = row.text("expected_value").unwrap_or_default();
+    let [query, operator, expected] = &parts(row);
     if row.flag("retry_only_on_status_code_failure") && row.flag("maxretries") {
         monitor.warn("a failed JSON assertion is now retried like any other failure");
     }
     let imported = match query.strip_circumfix("$count(", ')') {
-        Some(array) => count(array.trim(), operator, &expected, monitor),
-        None => compare(&query, operator, &expected, monitor),
+        Some(array) => count(array.trim(), operator, expected, monitor),
+        None => compare(query, operator, expected, monitor),
     };
     if imported.is_none() {
         if row.flag("upside_down") {
             return Err("its JSON query has no equivalent JSON assertion".to_owned());
         }
-        monitor.warn(
+        monitor.drop_assertion(
+            &original(row),
             "its JSON query is not a plain path with a supported comparison, so only the status \
              is checked; add a `json` assertion",
         );
@@ -34,6 +32,21 @@ pub(super) fn convert(row: &Row, monitor: &mut Object, import: &mut Import) -> R
          in `$[0].name`",
     );
     Ok(())
+}
+
+/// The query, the operator and the expected value.
+fn parts(row: &Row) -> [String; 3] {
+    [
+        row.trimmed("json_path").unwrap_or_default(),
+        row.trimmed("json_path_operator")
+            .unwrap_or_else(|| "==".to_owned()),
+        row.text("expected_value").unwrap_or_default().into_owned(),
+    ]
+}
+
+/// The comparison as Uptime Kuma shows it.
+pub(super) fn original(row: &Row) -> String {
+    parts(row).join(" ")
 }
 
 fn compare(query: &str, operator: &str, expected: &str, monitor: &mut Object) -> Option<()> {

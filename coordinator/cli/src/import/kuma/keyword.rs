@@ -47,6 +47,18 @@ pub(super) fn convert(row: &Row, monitor: &mut Object) {
     monitor.options.push(literal_key, &*keyword);
 }
 
+pub(super) fn original(row: &Row) -> String {
+    let negation = if row.flag("invert_keyword") {
+        "not "
+    } else {
+        ""
+    };
+    format!(
+        "{negation}contains {}",
+        row.text("keyword").unwrap_or_default()
+    )
+}
+
 /// A regular expression for a token, which a server may write with JSON escapes.
 fn token_pattern(token: &str) -> String {
     let letters: Vec<char> = token.chars().collect();

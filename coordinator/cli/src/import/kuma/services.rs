@@ -4,8 +4,9 @@ use serde_json::Value;
 use url::form_urlencoded;
 
 use super::checks::{disable_cert_warn, required};
-use super::conditions::Conditions;
+use super::conditions::{self, Conditions};
 use super::http::percent_encode;
+use super::json_query;
 use super::tables::{Row, Tables};
 use crate::import::{Document, Object, json, pattern, units};
 
@@ -92,7 +93,8 @@ fn sql(
     }
     if let Some(query) = row.trimmed("database_query") {
         if !is_read_only(&query) {
-            monitor.warn(
+            monitor.drop_assertion(
+                &format!("{query} {}", conditions::original(row)),
                 "its query is not a single read-only statement, so only the login is checked; \
                  set `query`",
             );
@@ -110,7 +112,8 @@ fn sql(
     match Conditions::of(row, "result", "equals") {
         Conditions::None => {}
         Conditions::One(value) => monitor.options.set("expect_value", value),
-        Conditions::Unsupported => monitor.warn(
+        Conditions::Unsupported => monitor.drop_assertion(
+            &conditions::original(row),
             "its conditions are not imported, so any result passes; compare in `query` and set \
              `expect_value`",
         ),
@@ -178,8 +181,13 @@ pub(super) fn mqtt(row: &Row, title: &str) -> Result<Object, String> {
     let expected = match Conditions::of(row, "message", "contains") {
         Conditions::One(text) => Some(text.into()),
         Conditions::None if !is_json_query => row.text("mqtt_success_message"),
-        Conditions::None | Conditions::Unsupported => {
-            monitor.warn(
+        unsupported => {
+            let original = match unsupported {
+                Conditions::None => json_query::original(row),
+                _ => conditions::original(row),
+            };
+            monitor.drop_assertion(
+                &original,
                 "its JSON query or conditions are not imported, so any message passes; set \
                  `expect` to text that the message must contain",
             );

@@ -231,28 +231,33 @@ fn keywords(site: &Value, monitor: &mut Object) {
         }
         let Some(text) = value.text().filter(|text| !text.is_empty()) else {
             if !value.is_null() && value.text().is_none() {
-                monitor.warn(format!(
-                    "`{key}` is ignored because it is not a string; set `contains` or \
+                let items = Vec::from_iter(value.items().iter().filter_map(Value::text));
+                monitor.drop_assertion(
+                    &format!("{key}: {}", items.join(", ")),
+                    format!(
+                        "`{key}` is ignored because it is not a string; set `contains` or \
                      `not_contains`"
-                ));
+                    ),
+                );
             }
             continue;
         };
         match key.as_str() {
             DOWN_IF_FOUND => monitor.options.push("not_contains", variables::parse(text)),
             DOWN_IF_MISSING => monitor.options.push("contains", variables::parse(text)),
-            DEGRADED_IF_FOUND => monitor.warn(no_degraded_state(key, "not_contains")),
-            DEGRADED_IF_MISSING => monitor.warn(no_degraded_state(key, "contains")),
+            DEGRADED_IF_FOUND => drop_degraded_state(key, text, "not_contains", monitor),
+            DEGRADED_IF_MISSING => drop_degraded_state(key, text, "contains", monitor),
             _ => monitor.warn(format!("`{key}` is unknown and is ignored")),
         }
     }
 }
 
-fn no_degraded_state(key: &str, assertion: &str) -> String {
-    format!(
+fn drop_degraded_state(key: &str, text: &str, assertion: &str, monitor: &mut Object) {
+    let warning = format!(
         "`{key}` has no equivalent, so the monitor stays up instead of becoming degraded; add a \
          second monitor with `{assertion}` and `severity: warning`"
-    )
+    );
+    monitor.drop_assertion(&format!("{key}: {text}"), warning);
 }
 
 /// The host and port of a URL, or the text itself if it has no scheme or path.
