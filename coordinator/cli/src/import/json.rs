@@ -36,25 +36,35 @@ pub(crate) fn path(steps: &[Step]) -> String {
     path
 }
 
-/// Parses a path of keys and indexes, such as `a.b-c[0].d`. An empty path is the root.
+/// Parses a path of keys and indexes, such as `a.b-c[0]["d.e"]`. An empty path is the root.
 pub(crate) fn steps(dotted: &str) -> Option<Vec<Step>> {
-    let dotted = dotted.trim_prefix('.');
-    let mut steps = Vec::new();
-    for segment in dotted.split('.').filter(|_| !dotted.is_empty()) {
-        let (key, mut rest) = segment.split_at(segment.find('[').unwrap_or(segment.len()));
-        if segment.is_empty() || key.contains(['*', ']']) {
-            return None;
-        }
-        if !key.is_empty() {
-            steps.push(Step::Key(key.to_owned()));
-        }
-        while !rest.is_empty() {
-            let (index, after) = rest.strip_prefix('[')?.split_once(']')?;
-            steps.push(Step::Index(index.parse().ok()?));
-            rest = after;
-        }
+    let (mut steps, mut rest) = (Vec::new(), dotted.trim_prefix('.'));
+    while !rest.is_empty() {
+        let (step, after) = first_step(rest)?;
+        steps.push(step);
+        rest = match after.strip_prefix('.') {
+            Some("") => return None,
+            Some(rest) => rest,
+            None if after.is_empty() || after.starts_with('[') => after,
+            None => return None,
+        };
     }
     Some(steps)
+}
+
+/// Splits the first step from a path. A quoted key has no escapes.
+fn first_step(path: &str) -> Option<(Step, &str)> {
+    let Some(accessor) = path.strip_prefix('[') else {
+        let (key, rest) = path.split_at(path.find(['.', '[']).unwrap_or(path.len()));
+        let is_key = !key.is_empty() && !key.contains(['*', ']']);
+        return is_key.then(|| (Step::Key(key.to_owned()), rest));
+    };
+    if let quote @ ('"' | '\'') = accessor.chars().next()? {
+        let (key, rest) = accessor[1..].split_once(quote)?;
+        return Some((Step::Key(key.to_owned()), rest.strip_prefix(']')?));
+    }
+    let (index, rest) = accessor.split_once(']')?;
+    Some((Step::Index(index.parse().ok()?), rest))
 }
 
 /// Passes if the value, converted to text, is one of the texts: `3` matches both `3` and `"3"`.
@@ -133,6 +143,12 @@ mod tests {
         for (dotted, value, expected) in [
             ("a.b-c[0]", "ok", r#"$.a['b-c'][0] == "ok""#),
             ("[1][2].it's", "3", r#"$[1][2]["it's"] in [3, "3"]"#),
+            (
+                r#"a["b.c"]['d]'][0].e"#,
+                "ok",
+                r#"$.a['b.c']['d]'][0].e == "ok""#,
+            ),
+            (r#"["it's"].a"#, "ok", r#"$["it's"].a == "ok""#),
             (".2fa", "true", r#"$['2fa'] in [true, "true"]"#),
             ("", "007 \"x\"", r#"$ == "007 \"x\"""#),
         ] {
@@ -140,7 +156,9 @@ mod tests {
             assert_eq!(assertion.to_string(), expected);
             JsonAssertion::parse(expected).unwrap();
         }
-        for unsupported in ["a..b", "a[*]", "a.*", "a[0", "a[0]b"] {
+        for unsupported in [
+            "a..b", "a[*]", "a.*", "a[0", "a[0]b", "a.", "a['b]", "a['b'c]", "a['b']c",
+        ] {
             assert_eq!(steps(unsupported), None, "{unsupported}");
         }
     }
