@@ -54,6 +54,15 @@ pub(crate) fn split_host_port(address: &str) -> (&str, Option<&str>) {
     }
 }
 
+/// The check type of the protocol that uses STARTTLS on a well-known port.
+pub(crate) const fn starttls_type(port: i64) -> Option<&'static str> {
+    match port {
+        143 => Some("imap"),
+        25 | 587 | 2525 => Some("smtp"),
+        _ => None,
+    }
+}
+
 /// The host of a URL or of an address without a scheme.
 pub(crate) fn url_host(url: &str) -> &str {
     let url = url.split(['?', '#']).next().unwrap_or(url);

@@ -53,7 +53,7 @@ pub(super) fn apply(client: &Value, target: Target, monitor: &mut Object) {
             }
         }
     }
-    if matches!(target.check_type, "http" | "grpc" | "smtp") {
+    if matches!(target.check_type, "http" | "grpc" | "smtp" | "imap") {
         resolver(client, monitor);
     }
     let files = ["certificate-file", "private-key-file"].map(|key| raw(client.get("tls").get(key)));

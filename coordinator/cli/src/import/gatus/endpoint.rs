@@ -116,7 +116,7 @@ fn set_target(url: &str, endpoint: &Value, monitor: &mut Object) -> Result<Targe
         "tcp" => ("tcp", false, None),
         "tls" if has_body => ("tcp", true, Some("over_tls")),
         "tls" => ("tls", true, None),
-        "starttls" => ("smtp", true, Some("starttls")),
+        "starttls" => (starttls_type(rest, monitor), true, Some("starttls")),
         "grpc" => ("grpc", false, None),
         "grpcs" => ("grpc", true, Some("over_tls")),
         "icmp" => ("ping", false, None),
@@ -148,6 +148,18 @@ fn set_target(url: &str, endpoint: &Value, monitor: &mut Object) -> Result<Targe
     Ok(Target {
         check_type,
         uses_tls,
+    })
+}
+
+/// Gatus detects the protocol from the server's greeting.
+fn starttls_type(address: &str, monitor: &mut Object) -> &'static str {
+    let (_, port) = units::split_host_port(address.trim_end_matches('/'));
+    let known = port.and_then(|it| units::starttls_type(it.parse().ok()?));
+    known.unwrap_or_else(|| {
+        monitor.warn(
+            "its protocol is assumed to be SMTP; for an IMAP server, change the type to `imap`",
+        );
+        "smtp"
     })
 }
 

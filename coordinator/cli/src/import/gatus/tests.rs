@@ -245,9 +245,9 @@ fn each_scheme_selects_a_check_type() {
             json!({"address": "h:1", "over_tls": true, "cert_warn": "0s"}),
         ),
         (
-            "'starttls://h:1'",
+            "'starttls://h:25'",
             "smtp",
-            json!({"address": "h:1", "starttls": true, "cert_warn": "0s"}),
+            json!({"address": "h:25", "starttls": true, "cert_warn": "0s"}),
         ),
     ];
     for (url, check_type, expected) in cases {

@@ -109,13 +109,13 @@ fn port(tables: &Tables, row: &Row, title: &str) -> Result<Object, String> {
     // Without expiry notifications, Uptime Kuma performs no handshake.
     let security = row.text("smtp_security");
     let security = security.filter(|_| row.flag("expiry_notification"));
-    match (security.as_deref(), port) {
+    match (security.as_deref(), units::starttls_type(port)) {
         (Some("secure"), _) => monitor.set_type("tls"),
-        (Some("starttls"), 25 | 143 | 587 | 2525) => {
-            monitor.set_type(if port == 143 { "imap" } else { "smtp" });
+        (Some("starttls"), Some(check_type)) => {
+            monitor.set_type(check_type);
             monitor.options.set("starttls", true);
         }
-        (Some("starttls"), _) => {
+        (Some("starttls"), None) => {
             monitor.warn(
                 "STARTTLS and the certificate are not checked, because the protocol on this port \
                  is unknown; change the type to `smtp` or `imap` with `starttls`",
@@ -124,6 +124,11 @@ fn port(tables: &Tables, row: &Row, title: &str) -> Result<Object, String> {
         }
         _ => return Ok(monitor),
     }
+    // The schema of the database does not reveal that version.
+    monitor.warn(
+        "Uptime Kuma 2.5.10 and later check only that the port is open; to do the same, change the \
+ type to `tcp`",
+    );
     enable_cert_warn(tables, &mut monitor);
     Ok(monitor)
 }

@@ -191,8 +191,6 @@ fn other_monitor_types_become_the_matching_check_type() {
         [{"type": "port", "port": 22, "upside_down": 1}, "tcp", {}],
         [{"type": "port", "hostname": "::1", "port": 22}, "tcp", {"address": "[::1]:22"}],
         [{"type": "port", "port": 636, "smtp_security": "secure"}, "tcp", {}],
-        [{"type": "port", "port": 636, "smtp_security": "secure", "expiry_notification": 1},
-            "tls", {"cert_warn": null}],
         [{"type": "ping", "ping_count": 5}, "ping", {"host": host, "packets": 5, "max_loss": "99%"}],
         [{"type": "dns", "dns_resolve_server": "192.0.2.53", "port": 54,
             "conditions": [equals("record", "192.0.2.1")]},
@@ -220,6 +218,12 @@ fn other_monitor_types_become_the_matching_check_type() {
     for case in cases.as_array().unwrap() {
         exact(case[0].clone(), case[1].as_str().unwrap(), case[2].clone());
     }
+    let tls =
+        json!({"type": "port", "port": 636, "smtp_security": "secure", "expiry_notification": 1});
+    let [warning] = converts(tls, "tls", json!({"cert_warn": null}))
+        .try_into()
+        .unwrap();
+    assert!(warning.contains("2.5.10 and later"), "{warning}");
 }
 
 #[test]
