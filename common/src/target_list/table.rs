@@ -95,7 +95,11 @@ pub(super) fn read(text: &str, header: &Header, list: &mut List) -> Result<(), S
             list.add(number, "", Err("it is above the header".to_owned()))?;
         }
     }
-    let records = records(&text[start..], header);
+    let records = records(
+        &text[start..],
+        header,
+        positions.get(&Column::Keyword).copied(),
+    );
     let (mut cells, mut doubtful) = (Cells::default(), Vec::new());
     for (column, index) in positions.iter().filter(|(it, _)| it.is_duration()) {
         let (unit, is_doubtful) = unit(*column, &header.titles[*index], *index, &records, list);
@@ -268,7 +272,7 @@ fn reader(text: &str, delimiter: char) -> csv::Reader<&[u8]> {
 
 /// The rows below the header, without empty rows, comments and repeated headers. It stops once there
 /// are too many.
-fn records(mut text: &str, header: &Header) -> Vec<Record> {
+fn records(mut text: &str, header: &Header, keyword_index: Option<usize>) -> Vec<Record> {
     let (mut records, mut line) = (Vec::new(), header.line + 1);
     let mut rows = reader(text, header.delimiter);
     let (mut record, mut position) = (csv::StringRecord::new(), 0);
@@ -294,15 +298,28 @@ fn records(mut text: &str, header: &Header) -> Vec<Record> {
             continue;
         }
         let width = header.titles.len();
-        let values = match cells().skip(width).all(str::is_empty) {
-            true => Ok(cells().take(width).map(str::to_owned).collect()),
-            false => {
-                Err("it has more columns than the header; quote values that contain the delimiter")
-            }
+        let keyword = keyword_index.and_then(|index| cells().nth(index));
+        let values = if !cells().skip(width).all(str::is_empty) {
+            Err(
+                "it has more columns than the header; quote values that contain the delimiter, without a space before the quote",
+            )
+        } else if keyword.is_some_and(|it| has_ambiguous_quotes(it, raw)) {
+            Err(
+                "its keyword has ambiguous quotes; enclose it in quotes directly after the delimiter, and double the quotes inside it",
+            )
+        } else {
+            Ok(cells().take(width).map(str::to_owned).collect())
         };
         records.push((first_line, values));
     }
     records
+}
+
+/// The reader accepts malformed quoting. It keeps a quote that follows a space, and removes one that is closed
+/// inside a cell. In a keyword, either can be meant as text, such as a JSON string.
+fn has_ambiguous_quotes(keyword: &str, raw: &str) -> bool {
+    let is_verbatim = raw.contains(keyword) && !keyword.starts_with('"');
+    !is_verbatim && !raw.contains(&keyword.replace('"', "\"\""))
 }
 
 /// Whether every quoted value is closed at the end of its cell.
