@@ -7,6 +7,7 @@ mod kuma;
 mod kuma_webhooks;
 mod list;
 mod recipes;
+mod unconverted;
 mod upptime;
 
 use std::path::{Path, PathBuf};
