@@ -1,8 +1,9 @@
 //! A clock for tests that need real sockets, and so cannot pause time.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::{Clock, SharedClock, SystemClock};
 
@@ -21,16 +22,16 @@ impl FastClock {
     }
 
     pub(crate) fn skip(&self, span: Duration) {
-        *self.ahead.lock().unwrap() += span;
+        *self.ahead.lock() += span;
     }
 }
 
 impl Clock for FastClock {
     fn now(&self) -> Time {
-        self.system.now() + *self.ahead.lock().unwrap()
+        self.system.now() + *self.ahead.lock()
     }
 
     fn monotonic(&self) -> Duration {
-        self.system.monotonic() + *self.ahead.lock().unwrap()
+        self.system.monotonic() + *self.ahead.lock()
     }
 }

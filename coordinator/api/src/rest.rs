@@ -5,7 +5,7 @@
 //! does both.
 
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -14,6 +14,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use http::header::{CACHE_CONTROL, IF_MATCH, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, StatusCode};
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::problem::{Problem, Problems};
@@ -153,7 +154,7 @@ impl Server {
         let (Some(limiter), Some(token)) = (&self.limiter, viewer.token()) else {
             return Ok(());
         };
-        let mut limiter = limiter.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut limiter = limiter.lock();
         let admitted = limiter.admit(token.id, self.gateway.now());
         admitted.map_err(|exceeded| {
             self.rate_limited.inc();

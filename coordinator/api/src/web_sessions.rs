@@ -5,9 +5,10 @@
 //! engine.
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::time::Time;
 use vigilmon_common::web_session::{self, Attempts, LinkRejection};
@@ -97,7 +98,8 @@ impl WebSessions {
     #[must_use]
     pub fn link(&self, permissions: Permissions, now: Time) -> String {
         let secret = random::token("");
-        self.lock()
+        self.0
+            .lock()
             .web_sessions
             .link(token::digest(&secret), permissions, now);
         secret
@@ -105,18 +107,19 @@ impl WebSessions {
 
     /// Validates a link without consuming it.
     pub fn look(&self, secret: &str, now: Time) -> Result<(), LinkRejection> {
-        self.lock().web_sessions.look(&token::digest(secret), now)
+        self.0.lock().web_sessions.look(&token::digest(secret), now)
     }
 
     /// The project that a link signs in to.
     pub(crate) fn link_project(&self, secret: &str) -> Option<ProjectId> {
         let digest = token::digest(secret);
-        self.lock().web_sessions.link_project(&digest)
+        self.0.lock().web_sessions.link_project(&digest)
     }
 
     /// Consumes a link, starts a session and returns the session's secret.
     pub fn follow(&self, secret: &str, now: Time) -> Result<String, LinkRejection> {
         let permissions = self
+            .0
             .lock()
             .web_sessions
             .follow(&token::digest(secret), now)?;
@@ -127,7 +130,8 @@ impl WebSessions {
     #[must_use]
     pub fn begin(&self, permissions: Permissions, now: Time) -> String {
         let secret = random::token("");
-        self.lock()
+        self.0
+            .lock()
             .web_sessions
             .begin(token::digest(&secret), permissions, now);
         secret
@@ -137,7 +141,7 @@ impl WebSessions {
     #[must_use]
     pub fn user(&self, secret: &str, engine: &Handle, now: Time) -> Option<SignedIn> {
         let digest = token::digest(secret);
-        let permissions = self.lock().web_sessions.request(&digest, now)?;
+        let permissions = self.0.lock().web_sessions.request(&digest, now)?;
         let token = engine
             .api_token_of(&permissions.token)
             .and_then(|mut token| {
@@ -147,7 +151,7 @@ impl WebSessions {
                 Some(token)
             });
         let Some(token) = token else {
-            self.lock().web_sessions.end(&digest);
+            self.0.lock().web_sessions.end(&digest);
             return None;
         };
         let role = permissions.role.max(token.role);
@@ -155,7 +159,7 @@ impl WebSessions {
     }
 
     pub fn end(&self, secret: &str) {
-        self.lock().web_sessions.end(&token::digest(secret));
+        self.0.lock().web_sessions.end(&token::digest(secret));
     }
 
     /// Checks a peer's sign-in rate limit.
@@ -163,14 +167,10 @@ impl WebSessions {
     /// # Errors
     /// The time until the next attempt is allowed.
     pub fn may_try(&self, peer: IpAddr, now: Time) -> Result<(), Duration> {
-        self.lock().attempts.may_try(peer, now)
+        self.0.lock().attempts.may_try(peer, now)
     }
 
     pub fn failed(&self, peer: IpAddr, now: Time) {
-        self.lock().attempts.failed(peer, now);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().attempts.failed(peer, now);
     }
 }

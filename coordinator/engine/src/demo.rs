@@ -3,7 +3,7 @@
 //! check's `User-Agent`.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::State;
@@ -11,6 +11,7 @@ use axum::http::header::USER_AGENT;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::name::Region;
@@ -51,7 +52,7 @@ impl DemoSite {
 
     /// Makes the site fail for a region, or for all if `None`.
     pub fn break_for(&self, region: Option<Region>) {
-        let mut broken = self.lock();
+        let mut broken = self.0.lock();
         match region {
             Some(region) if broken.regions.len() < REGIONS_MAX => {
                 broken.regions.insert(region);
@@ -62,7 +63,7 @@ impl DemoSite {
 
     /// Restores the site for an individually broken region, or for all if `None`.
     pub fn repair_for(&self, region: Option<&Region>) {
-        let mut broken = self.lock();
+        let mut broken = self.0.lock();
         match region {
             Some(region) => {
                 broken.regions.remove(region);
@@ -74,7 +75,7 @@ impl DemoSite {
     /// The current scope of the outage.
     #[must_use]
     pub fn broken(&self) -> Broken {
-        self.lock().clone()
+        self.0.lock().clone()
     }
 
     fn is_broken_for(&self, headers: &HeaderMap) -> bool {
@@ -82,12 +83,8 @@ impl DemoSite {
             .get(USER_AGENT)
             .and_then(|agent| agent.to_str().ok());
         let region = agent.and_then(region_of);
-        let broken = self.lock();
+        let broken = self.0.lock();
         broken.everywhere || region.is_some_and(|region| broken.regions.contains(&region))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Broken> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,12 +2,13 @@
 //! channels.
 
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CONTENT_TYPE, VARY};
 use axum::response::{IntoResponse, Response};
+use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric};
 use prometheus_client::metrics::counter::Counter;
@@ -260,7 +261,7 @@ impl Metrics {
             region: region.to_owned(),
             outcome,
         };
-        let mut exported = self.exported();
+        let mut exported = self.exported.lock();
         self.results.get_or_create(&labels).inc_by(count);
         exported.regions.insert(labels.region);
     }
@@ -268,7 +269,7 @@ impl Metrics {
     pub(crate) fn count_notification(&self, channel: String, result: DeliveryResult) {
         let result = result.as_str();
         let labels = NotificationLabels { channel, result };
-        let mut exported = self.exported();
+        let mut exported = self.exported.lock();
         self.notifications.get_or_create(&labels).inc();
         exported.channels.insert(labels.channel);
     }
@@ -281,7 +282,7 @@ impl Metrics {
 
     /// Replaces the numbers of pending notifications. Channels that are not listed have none.
     pub(crate) fn set_outbox_pending(&self, pending: Vec<(String, usize)>) {
-        let mut exported = self.exported();
+        let mut exported = self.exported.lock();
         self.outbox_pending.clear();
         for (channel, count) in pending {
             let labels = ChannelLabel { channel };
@@ -292,22 +293,18 @@ impl Metrics {
         }
     }
 
-    fn exported(&self) -> MutexGuard<'_, Exported> {
-        self.exported.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The batch counts as in progress until the stopwatch is dropped. This reveals a commit that
     /// never completes, which the histogram cannot.
     pub(crate) fn start_batch(&self) -> Arc<Stopwatch> {
         let watch = Arc::new(Stopwatch::start());
-        let mut batches = self.batches.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut batches = self.batches.lock();
         batches.retain(|batch| batch.strong_count() > 0);
         batches.push(Arc::downgrade(&watch));
         watch
     }
 
     fn oldest_batch_age(&self) -> Duration {
-        let batches = self.batches.lock().unwrap_or_else(PoisonError::into_inner);
+        let batches = self.batches.lock();
         let oldest = batches.iter().find_map(Weak::upgrade);
         oldest.map_or(Duration::ZERO, |watch| watch.elapsed())
     }

@@ -3,8 +3,8 @@
 
 use std::net::Shutdown;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use http::HeaderMap;
 use hyper::body::{Frame, Incoming, SizeHint};
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use parking_lot::Mutex;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -194,17 +195,11 @@ struct Pool {
 
 impl Pool {
     fn least_busy(&self, max_in_flight: usize) -> Option<Arc<Connection>> {
-        let mut all = self.lock();
+        let mut all = self.connections.lock();
         all.retain(|one| !one.sender.is_closed());
         let idlest = all.iter().min_by_key(|one| Arc::strong_count(one))?;
         (Arc::strong_count(idlest) <= max_in_flight || all.len() >= CONNECTIONS_MAX)
             .then(|| Arc::clone(idlest))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<Arc<Connection>>> {
-        self.connections
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -237,8 +232,8 @@ impl Link {
 
     /// Closes only the connections whose peer no longer responds as the leader.
     pub(crate) async fn abort_stale(&self) {
-        let mut connections = self.http.lock().clone();
-        connections.extend(self.grpc.lock().iter().cloned());
+        let mut connections = self.http.connections.lock().clone();
+        connections.extend(self.grpc.connections.lock().iter().cloned());
         let checks = connections.iter().map(async |connection| {
             if with_probe_timeout(self.probe(connection)).await.is_err() {
                 connection.abort.cancel();
@@ -293,7 +288,7 @@ impl Link {
         }
         let new = with_probe_timeout(self.peers.connect(&self.leader, &self.abort)).await?;
         with_probe_timeout(self.probe(&new)).await?;
-        pool.lock().push(Arc::clone(&new));
+        pool.connections.lock().push(Arc::clone(&new));
         Ok(new)
     }
 

@@ -10,10 +10,11 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
@@ -114,15 +115,6 @@ impl Service {
                      `vigilmon agent token add --region R --join`",
                 )
             })
-    }
-
-    fn fences(&self) -> MutexGuard<'_, Fences> {
-        // A poisoned table is still consistent.
-        self.fences.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn live(&self) -> MutexGuard<'_, HashMap<SessionId, LiveSession>> {
-        self.live.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

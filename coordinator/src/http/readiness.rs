@@ -1,7 +1,9 @@
 //! Tracks the conditions that must hold before the coordinator reports readiness.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// The unmet conditions, shared with the readiness endpoint. That endpoint checks the stores
 /// directly.
@@ -17,29 +19,18 @@ impl Readiness {
 
     /// Marks a condition as met.
     pub fn there(&self, condition: &str) {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .remove(condition);
+        self.0.lock().remove(condition);
     }
 
     /// Marks a condition as unmet.
     pub fn gone(&self, condition: &str) {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(condition.to_owned());
+        self.0.lock().insert(condition.to_owned());
     }
 
     /// The unmet conditions.
     #[must_use]
     pub fn missing(&self) -> Vec<String> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .iter()
-            .cloned()
-            .collect()
+        self.0.lock().iter().cloned().collect()
     }
 }
 

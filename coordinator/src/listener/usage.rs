@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use axum::body::Body;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http_body_util::BodyExt;
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
@@ -38,7 +39,7 @@ type IdleKey = (Instant, u64);
 impl IdleConnections {
     /// Closes the connection that has been idle longest, if that is at least `min_idle`.
     pub(super) fn evict(&self, min_idle: Duration) -> bool {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         let oldest = queue.first_entry();
         let oldest = oldest.filter(|entry| entry.key().0.elapsed() >= min_idle);
         oldest.map(|entry| entry.remove().cancel()).is_some()
@@ -111,9 +112,9 @@ impl Usage {
 
     fn update(&self, change: impl FnOnce(&mut State)) {
         let Shared { idle, close, state } = &*self.0;
-        let mut state = lock(state);
+        let mut state = state.lock();
         change(&mut state);
-        let mut queue = lock(&idle.queue);
+        let mut queue = idle.queue.lock();
         if let Some(key) = state.idle_key.take() {
             queue.remove(&key);
         }
@@ -173,7 +174,7 @@ impl<S> Evictable<S> {
         let (usage, evicted, expired) = (self.usage(), self.slot.evicted(), sleep(deadline));
         let unused = async move {
             expired.await;
-            let had_request = lock(&usage.0.state).had_request;
+            let had_request = usage.0.state.lock().had_request;
             if had_request {
                 std::future::pending::<()>().await;
             }
@@ -261,10 +262,6 @@ impl Connected for Evictable<TlsStream<TcpStream>> {
     fn connect_info(&self) -> Self::ConnectInfo {
         (self.usage(), self.inner.get_ref().0.connect_info())
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -8,9 +8,10 @@ use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use rustix::fs::Mode;
 use rustix::process::{geteuid, umask};
 use vigilmon_runtime::{files, volume};
@@ -163,10 +164,7 @@ impl DataDir {
     /// Requests a backup of the stores if opening them raises the data format.
     pub fn back_up_before_upgrade(&self, backups: Arc<AutoBackups>) {
         if (automatic::OLDEST_FORMAT..FORMAT).contains(&self.format) {
-            *self
-                .upgrade_backups
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner) = Some(backups);
+            *self.upgrade_backups.lock() = Some(backups);
         }
     }
 
@@ -177,11 +175,7 @@ impl DataDir {
 
     /// Writes the requested backup, if any, and then records the current format.
     pub(super) async fn upgrade(&self, stores: &Stores, is_first_opening: bool) -> io::Result<()> {
-        let requested = self
-            .upgrade_backups
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let requested = self.upgrade_backups.lock().take();
         if let Some(backups) = requested {
             backups
                 .write_before_upgrade(stores, self.format, is_first_opening)

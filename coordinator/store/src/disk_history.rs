@@ -39,11 +39,12 @@ mod summaries;
 mod tests;
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use vigilmon_common::heartbeat::Ping;
 use vigilmon_common::id::{ChannelId, Epoch, MonitorId, ProjectId};
 use vigilmon_common::incident::{Incident, Subject};
@@ -218,7 +219,7 @@ impl HistoryStore {
 
     fn tables(&self) -> Result<Arc<dyn Tables>, StoreError> {
         self.health().check()?;
-        let tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
+        let tables = self.tables.lock();
         tables
             .clone()
             .ok_or(StoreError::Closed { store: "history" })
@@ -475,7 +476,7 @@ impl HistoryStore {
     ) -> Result<usize, StoreError> {
         let (compacting, index) = (Arc::clone(&self.compacting), self.index.clone());
         self.run(move |tables| {
-            let _guard = compacting.lock().unwrap_or_else(PoisonError::into_inner);
+            let _guard = compacting.lock();
             let count = compaction::compact(tables, applied, now)?;
             index.remove_through(compaction::last_compacted(tables)?);
             merge::finished_hours(tables, now)?;
@@ -489,7 +490,7 @@ impl HistoryStore {
     pub async fn summarize(&self, now: Time) -> Result<bool, StoreError> {
         let compacting = Arc::clone(&self.compacting);
         self.run(move |tables| {
-            let _guard = compacting.lock().unwrap_or_else(PoisonError::into_inner);
+            let _guard = compacting.lock();
             summaries::step(tables, now)
         })
         .await
@@ -517,7 +518,7 @@ impl HistoryStore {
     pub async fn drop_before(&self, time: Time) -> Result<(), StoreError> {
         let compacting = Arc::clone(&self.compacting);
         self.run(move |tables| {
-            let _guard = compacting.lock().unwrap_or_else(PoisonError::into_inner);
+            let _guard = compacting.lock();
             summaries::drop_results(tables, time)?;
             events::drop_before(tables, time)
         })
@@ -553,11 +554,7 @@ impl HistoryStore {
     /// Flushes the store and stops its threads. Later calls fail.
     pub async fn close(&self) -> Result<(), StoreError> {
         let closed = self.owner.close().await;
-        let tables = self
-            .tables
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let tables = self.tables.lock().take();
         if !self.owner.is_inline() {
             // Dropping the last handle flushes and waits for background work.
             let _ = tokio::task::spawn_blocking(move || drop(tables)).await;

@@ -13,7 +13,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use fjall::compaction::Leveled;
@@ -22,6 +22,7 @@ use fjall::{
     AbstractTree, CompressionType, Database, JournalRecoveryError, Keyspace, KeyspaceCreateOptions,
     PersistMode,
 };
+use parking_lot::Mutex;
 use vigilmon_runtime::clock::SystemClock;
 
 use super::error::Cause;
@@ -216,7 +217,7 @@ impl FjallTables {
 
     /// The name of the table that is stored in a directory.
     pub(super) fn name_at(&self, directory: &Path) -> Option<String> {
-        let keyspaces = self.keyspaces();
+        let keyspaces = self.keyspaces.lock();
         let mut tables = keyspaces.tables.iter();
         let found = tables.find(|(_, location)| location.keyspace.path() == directory);
         found.map(|(table, _)| table.name())
@@ -227,7 +228,7 @@ impl FjallTables {
     pub(super) fn create_without_pool(&self, table: Table) {
         let keyspace = self.db.keyspace(&table.name(), || table.options());
         let location = Location::named(keyspace.unwrap());
-        self.keyspaces().tables.insert(table, location);
+        self.keyspaces.lock().tables.insert(table, location);
     }
 
     #[cfg(test)]
@@ -251,22 +252,16 @@ impl FjallTables {
         self.path(table)
     }
 
-    fn keyspaces(&self) -> MutexGuard<'_, Keyspaces> {
-        self.keyspaces
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The keyspaces that are not pooled. Only they use the journal.
     fn journaled(&self) -> Vec<Keyspace> {
-        let keyspaces = self.keyspaces();
+        let keyspaces = self.keyspaces.lock();
         let named = keyspaces.tables.values().filter(|it| it.prefix.is_empty());
         named.map(|it| it.keyspace.clone()).collect()
     }
 
     /// Finds or creates a table.
     fn locate(&self, table: Table) -> Result<Location, Cause> {
-        let mut keyspaces = self.keyspaces();
+        let mut keyspaces = self.keyspaces.lock();
         if let Some(location) = keyspaces.tables.get(&table) {
             return Ok(location.clone());
         }
@@ -347,7 +342,7 @@ impl Tables for FjallTables {
         show: &mut Visitor<'_>,
     ) -> Result<(), Cause> {
         // The table may have been dropped concurrently.
-        let Some(location) = self.keyspaces().tables.get(&table).cloned() else {
+        let Some(location) = self.keyspaces.lock().tables.get(&table).cloned() else {
             return Ok(());
         };
         let range = location.stored_key(from)..location.stored_key(to);
@@ -399,18 +394,19 @@ impl Tables for FjallTables {
     }
 
     fn all(&self) -> Vec<Table> {
-        self.keyspaces().tables.keys().copied().collect()
+        self.keyspaces.lock().tables.keys().copied().collect()
     }
 
     fn drop_table(&self, table: Table) -> Result<(), Cause> {
-        let Some(Location { keyspace, prefix }) = self.keyspaces().tables.remove(&table) else {
+        let Some(Location { keyspace, prefix }) = self.keyspaces.lock().tables.remove(&table)
+        else {
             return Ok(());
         };
         if prefix.is_empty() {
             return self.db.delete_keyspace(keyspace).map_err(to_cause);
         }
         keyspace.tree.drop_range::<&[u8], _>(..)?;
-        self.keyspaces().free.push(keyspace);
+        self.keyspaces.lock().free.push(keyspace);
         Ok(())
     }
 

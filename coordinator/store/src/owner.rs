@@ -10,9 +10,10 @@ use std::any::Any;
 use std::cell::Cell;
 use std::panic::{self, AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::sync::{Arc, Once};
 use std::thread::JoinHandle;
 
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::error::Cause;
@@ -195,7 +196,7 @@ impl<E: Engine> Owner<E> {
                 response.await.ok()
             }
             Mode::Inline(engine) => {
-                if let Some(engine) = lock(engine).as_mut() {
+                if let Some(engine) = engine.lock().as_mut() {
                     let served = engine.serve(&mut [request]);
                     served.map_err(|cause| self.failure.record(cause))?;
                 }
@@ -215,7 +216,7 @@ impl<E: Engine> Owner<E> {
         let (queue, thread) = match &self.mode {
             Mode::Threaded { queue, thread } => (queue, thread),
             Mode::Inline(engine) => {
-                let Some(mut engine) = lock(engine).take() else {
+                let Some(mut engine) = engine.lock().take() else {
                     return Ok(());
                 };
                 engine.close().map_err(|cause| self.failure.record(cause))?;
@@ -229,17 +230,13 @@ impl<E: Engine> Owner<E> {
         let closed = response
             .await
             .unwrap_or_else(|_| Err(self.failure.closed()));
-        let thread = lock(thread).take();
+        let thread = thread.lock().take();
         if let Some(thread) = thread {
             // The thread has replied and is about to exit.
             let _ = tokio::task::spawn_blocking(move || thread.join()).await;
         }
         closed
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn run<E: Engine>(engine: E, mut requests: mpsc::Receiver<Message<E::Request>>, failure: &Failure) {

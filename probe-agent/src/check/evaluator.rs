@@ -4,9 +4,10 @@
 //! evaluate all of theirs here, one at a time, which limits the project to one CPU.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::task::JoinError;
 use vigilmon_runtime::clock::Stopwatch;
@@ -57,14 +58,14 @@ impl Evaluator {
         let permit = Arc::clone(permit).acquire_owned().await;
         // The work continues if its check is aborted, so it holds the permit.
         let done = tokio::task::spawn_blocking(move || (work(), drop(permit)).0).await;
-        *self.excluded.lock().unwrap_or_else(PoisonError::into_inner) += watch.elapsed();
+        *self.excluded.lock() += watch.elapsed();
         done
     }
 
     /// The time that an untrusted project's check has spent here. It counts toward neither the
     /// target's latency nor the timeout.
     pub(crate) fn excluded(&self) -> Duration {
-        *self.excluded.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.excluded.lock()
     }
 }
 

@@ -9,10 +9,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use vigilmon_model::address_checks::ServerAttempts;
@@ -188,7 +189,7 @@ impl WithReferences {
                         .resolve(name, IpFamily::Any, None, LOOK_UP_TIMEOUT)
                         .await
                 {
-                    self.tests().addresses.insert(name.to_owned(), ips);
+                    self.tests.lock().addresses.insert(name.to_owned(), ips);
                 }
             }
             sleep(LOOK_UP_EVERY).await;
@@ -199,10 +200,10 @@ impl WithReferences {
     async fn retest_while_blind(&self) {
         loop {
             sleep(RETEST_EVERY).await;
-            let blind = self.tests().blind.clone();
+            let blind = self.tests.lock().blind.clone();
             for path in blind {
                 if self.test(path).await != Reply::NoResponse {
-                    self.tests().blind.remove(&path);
+                    self.tests.lock().blind.remove(&path);
                     tracing::info!(?path, "reference targets are reachable again");
                 }
             }
@@ -227,7 +228,7 @@ impl WithReferences {
         // clear.
         if let Some(&path) = silent.first() {
             checked.outcome = Outcome::Inconclusive(path.blind());
-            if self.tests().blind.insert(path) {
+            if self.tests.lock().blind.insert(path) {
                 let references: Vec<_> = self.references.iter().map(HostPort::to_string).collect();
                 tracing::warn!(reason = %path.blind(), ?references, "no reference target is reachable");
             }
@@ -238,7 +239,7 @@ impl WithReferences {
     async fn test(&self, path: Path) -> Reply {
         let now = tokio_now();
         let (start, reply) = {
-            let mut tests = self.tests();
+            let mut tests = self.tests.lock();
             let newest = tests.newest.entry(path).or_insert((now, Arc::default()));
             if newest.0 < now {
                 *newest = (now.max(newest.0 + SPACING), Arc::default());
@@ -282,7 +283,12 @@ impl WithReferences {
     async fn probe(&self, reference: &HostPort, path: Path, deadline: Instant) -> Reply {
         let resolver = &self.checker.resolver;
         let left = deadline.saturating_duration_since(tokio_now());
-        let known = self.tests().addresses.get(reference.host_str()).cloned();
+        let known = self
+            .tests
+            .lock()
+            .addresses
+            .get(reference.host_str())
+            .cloned();
         let mut ips = match (reference.ip(), known) {
             (Some(_), _) if path == Path::Dns => return Reply::NotTested,
             (Some(ip), _) => vec![ip],
@@ -302,10 +308,6 @@ impl WithReferences {
         let port = reference.port();
         let ips = ips.into_iter().take(ADDRESSES_MAX);
         best(ips.map(move |ip| connect_to(SocketAddr::new(ip, port), deadline))).await
-    }
-
-    fn tests(&self) -> MutexGuard<'_, Tests> {
-        self.tests.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -365,6 +367,11 @@ impl Probe for WithReferences {
     }
 
     fn faults(&self) -> Vec<Reason> {
-        self.tests().blind.iter().map(|path| path.blind()).collect()
+        self.tests
+            .lock()
+            .blind
+            .iter()
+            .map(|path| path.blind())
+            .collect()
     }
 }

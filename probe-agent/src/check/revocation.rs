@@ -6,11 +6,12 @@
 pub(super) mod list;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::StatusCode;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::{info, warn};
 use url::Url;
@@ -53,7 +54,7 @@ pub(crate) struct Downloader {
 impl Revocations {
     /// When the certificate was revoked, if a downloaded list had it.
     pub(super) fn look_up(&self, certificate: &Listed) -> Option<Time> {
-        let mut table = self.table();
+        let mut table = self.table.lock();
         let found = table.look_up(certificate, SystemClock::shared().now());
         if table.has_downloads() {
             self.queued.notify_one();
@@ -64,11 +65,6 @@ impl Revocations {
             }
             None
         })
-    }
-
-    /// No operation on the table panics, so a poisoned one is still consistent.
-    fn table(&self) -> MutexGuard<'_, Table> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -89,7 +85,7 @@ impl Downloader {
     pub(crate) async fn run(&self) {
         loop {
             self.revocations.queued.notified().await;
-            while self.revocations.table().has_downloads() {
+            while self.revocations.table.lock().has_downloads() {
                 let _turn = TURN.lock().await;
                 self.download_next().await;
             }
@@ -98,13 +94,14 @@ impl Downloader {
 
     /// Returns the result for tests, and `None` if no list is queued.
     pub(super) async fn download_next(&self) -> Option<Result<(), String>> {
-        let source = self.revocations.table().start()?;
+        let source = self.revocations.table.lock().start()?;
         let progress = Download::new(self.list_max);
         let revoked = self.revoked(&source, &progress).await;
         let (received, now) = (progress.received(), SystemClock::shared().now());
         let is_first_failure =
             self.revocations
-                .table()
+                .table
+                .lock()
                 .finish(&source, received, revoked.as_ref().ok(), now);
         if let (Err(error), true) = (&revoked, is_first_failure) {
             info!(
@@ -122,7 +119,7 @@ impl Downloader {
     ) -> Result<HashMap<Serial, Time>, String> {
         let der = self.fetch(&source.url, progress).await?;
         // This includes the certificates that checks saw during the download.
-        let serials = self.revocations.table().serials(source);
+        let serials = self.revocations.table.lock().serials(source);
         let (source, algorithms) = (source.clone(), self.checker.tls.signature_algorithms());
         let search = move || {
             list::revoked(

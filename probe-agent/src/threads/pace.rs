@@ -1,7 +1,8 @@
 //! Shares one [`Pace`] among the runners and the checks that use the same threads.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use vigilmon_model::schedule::Pace;
 
 use crate::time::AgentClock;
@@ -15,7 +16,7 @@ pub(crate) struct SharedPace(Arc<Mutex<Pace>>);
 
 impl SharedPace {
     pub(crate) fn lock(&self) -> MutexGuard<'_, Pace> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Runs a check whose late timers slow down this pace.

@@ -1,10 +1,10 @@
 //! Saturation on a manual clock, which a check advances to simulate work.
 
 use std::pin::pin;
-use std::sync::Mutex;
 use std::thread;
 
 use futures_util::FutureExt;
+use parking_lot::Mutex;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::time::Time;
 use vigilmon_runtime::clock::Clock;
@@ -21,7 +21,7 @@ impl Clock for ManualClock {
     }
 
     fn monotonic(&self) -> Duration {
-        *self.0.lock().unwrap()
+        *self.0.lock()
     }
 }
 
@@ -42,7 +42,7 @@ impl Fixture {
     /// Runs a check every 100 ms that occupies a thread for `percent` of that time.
     fn run(&mut self, percent: u64, millis: u64) {
         let clock = AgentClock::start(self.clock.clone());
-        let advance = |millis| *self.clock.0.lock().unwrap() += Duration::from_millis(millis);
+        let advance = |millis| *self.clock.0.lock() += Duration::from_millis(millis);
         for _ in 0..millis / 100 {
             let (_, load) = self.balancer.select(clock.monotonic());
             let check = pin!(async { advance(percent) });

@@ -6,7 +6,9 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
 
 /// The entries of dropped values are not removed from a table smaller than this.
 const PURGE_MIN: usize = 64;
@@ -39,7 +41,7 @@ impl<T: Clone + Hash + PartialEq> Interner<T> {
         let mut hasher = DefaultHasher::new();
         value.hash(&mut hasher);
         let hash = hasher.finish();
-        let mut table = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.0.lock();
         let known = table.by_hash.get(&hash).and_then(Weak::upgrade);
         if let Some(known) = known.filter(|known| **known == *value) {
             return known;
@@ -66,7 +68,7 @@ mod tests {
             assert_eq!(*interner.intern(Cow::Owned(n)), n);
         }
         assert!(Arc::ptr_eq(&kept, &interner.intern(Cow::Owned(0))));
-        assert!(interner.0.lock().unwrap().by_hash.len() <= PURGE_MIN);
+        assert!(interner.0.lock().by_hash.len() <= PURGE_MIN);
     }
 
     #[test]

@@ -3,8 +3,9 @@
 
 use std::io::Write;
 use std::mem::take;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
 
 /// The most bytes that wait for the writer: a burst of several thousand lines.
 const BYTES_MAX: usize = 1 << 20;
@@ -35,7 +36,7 @@ impl State {
 impl Queue {
     /// Queues a line, or drops it if the queue is full.
     pub(super) fn push(&self, line: String) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.bytes + line.len() > BYTES_MAX {
             state.dropped += 1;
         } else {
@@ -48,10 +49,9 @@ impl Queue {
 
     /// Waits for lines and writes them. `report_dropped` may push a line, which follows them.
     pub(super) fn write_next(&self, out: &mut impl Write, report_dropped: impl FnOnce(u64)) {
-        let waited = self
-            .pushed
-            .wait_while(self.lock(), |state| !state.has_work());
-        let mut state = waited.unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
+        self.pushed
+            .wait_while(&mut state, |state| !state.has_work());
         let State { lines, dropped, .. } = take(&mut *state);
         state.is_writing = true;
         drop(state);
@@ -62,7 +62,7 @@ impl Queue {
             // A failed write to the log cannot be reported.
             let _ = out.write_all(line.as_bytes());
         }
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.is_writing = false;
         state.is_stalled = false;
         self.written.notify_all();
@@ -70,17 +70,11 @@ impl Queue {
 
     /// Waits until all lines are written. One blocked write costs the timeout only once.
     pub(super) fn flush(&self, timeout: Duration) {
-        let waited = self
-            .written
-            .wait_timeout_while(self.lock(), timeout, |state| {
-                !state.is_stalled && (state.is_writing || state.has_work())
-            });
-        let (mut state, result) = waited.unwrap_or_else(PoisonError::into_inner);
-        state.is_stalled |= result.timed_out();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        let mut state = self.state.lock();
+        let is_pending =
+            |state: &mut State| !state.is_stalled && (state.is_writing || state.has_work());
+        self.written.wait_while_for(&mut state, is_pending, timeout);
+        state.is_stalled |= is_pending(&mut state);
     }
 }
 

@@ -4,10 +4,11 @@
 //! aliases. Rendering the samples and recording failed lookups covers those.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use minijinja::Value;
 use minijinja::value::{Enumerator, Object, Serde};
+use parking_lot::Mutex;
 use serde_json::Value as Json;
 
 use super::{BODY_MAX, Syntax, TemplateError, environment, sample_message, samples, values};
@@ -28,10 +29,7 @@ pub(super) fn check(source: &str, syntax: Syntax) -> Result<(), TemplateError> {
         let mut buffer = vec![0; BODY_MAX];
         let _ = template.render_captured_to(context, buffer.as_mut_slice());
     }
-    let mut paths = missed
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner)
-        .clone();
+    let mut paths = missed.lock().clone();
     paths.extend(template.undeclared_variables(true));
     // A variable that is set inside an `if` is reported as undeclared after it.
     let is_defined = |name: &str| {
@@ -118,7 +116,7 @@ impl Object for Recorder {
         let name = key.as_str()?;
         let path = join(&self.path, name);
         let Some(field) = self.fields.get(name) else {
-            let mut missed = self.missed.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut missed = self.missed.lock();
             missed.insert(path);
             return None;
         };

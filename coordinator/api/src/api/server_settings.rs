@@ -1,9 +1,10 @@
 //! Connects the API layer to the coordinator's runtime settings and to its setup code.
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 use url::Url;
 use vigilmon_common::problem::Problems;
@@ -26,22 +27,18 @@ pub struct Setup(Arc<Mutex<Option<SetupCode>>>);
 impl Setup {
     /// Offers setup with this code, unless the installation is in use or the code has been used.
     pub fn offer(&self, code: &str, engine: &Handle) -> bool {
-        *self.lock() = Some(SetupCode::new(code));
+        *self.0.lock() = Some(SetupCode::new(code));
         self.current(engine).is_some()
     }
 
     /// The code, which is dropped first if it has been used or the installation is in use.
     fn current(&self, engine: &Handle) -> MutexGuard<'_, Option<SetupCode>> {
-        let mut code = self.lock();
+        let mut code = self.0.lock();
         code.take_if(|code| {
             let used = engine.stored_settings().borrow().used_setup_code;
             used == Some(code.digest()) || engine.is_in_use()
         });
         code
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<SetupCode>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,8 +1,9 @@
 //! The demo inbox, which keeps recent notifications in memory for `/demo`.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use vigilmon_common::time::Time;
 
 /// Beyond this many notifications, the oldest is dropped.
@@ -30,13 +31,13 @@ impl Inbox {
     /// The messages, oldest first.
     #[must_use]
     pub fn messages(&self) -> Vec<InboxMessage> {
-        let messages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let messages = self.0.lock();
         messages.iter().cloned().collect()
     }
 
     /// Adds a notification unless its idempotency key is already present.
     pub(crate) fn push(&self, message: InboxMessage) {
-        let mut messages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut messages = self.0.lock();
         if messages.iter().any(|known| known.key == message.key) {
             return;
         }

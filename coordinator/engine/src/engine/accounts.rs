@@ -1,7 +1,8 @@
 //! The accounts of the installation, as last committed. Only the fleet owner changes them.
 
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 
+use parking_lot::{RwLock, RwLockReadGuard};
 use vigilmon_common::account::{AccountChange, Accounts};
 
 /// Cheap to clone.
@@ -14,12 +15,12 @@ impl SharedAccounts {
     }
 
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, Accounts> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.read()
     }
 
     /// Applies committed changes. Readers see all of them or none.
     pub(crate) fn apply(&self, changes: Vec<AccountChange>) {
-        let mut accounts = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut accounts = self.0.write();
         for change in changes {
             accounts.apply(change);
         }

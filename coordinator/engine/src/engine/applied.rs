@@ -4,8 +4,9 @@
 //! harmless, because applying a result is idempotent.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use vigilmon_store::HistoryNo;
 
 #[derive(Debug, Default)]
@@ -42,7 +43,7 @@ impl AppliedWatermark {
 
     /// Registers a batch before it is stored. `last` is the highest number assigned so far.
     pub(crate) fn begin(&self, last: HistoryNo) -> Ticket {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         let number = state.next;
         state.next += 1;
         state.floors.insert(number, last);
@@ -55,13 +56,13 @@ impl AppliedWatermark {
 
     /// Records that the batches up to `last`, which were stored before startup, are applied.
     pub(crate) fn replayed(&self, last: HistoryNo) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.newest = state.newest.max(last);
     }
 
     /// The watermark, if it has advanced since it was last stored.
     pub(crate) fn to_store(&self) -> Option<HistoryNo> {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         let floor = state.floors.values().copied().min();
         let mark = floor.unwrap_or(state.newest).min(state.newest);
         (mark > state.stored).then(|| {
@@ -71,11 +72,7 @@ impl AppliedWatermark {
     }
 
     pub(crate) fn stored(&self) -> HistoryNo {
-        self.lock().stored
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().stored
     }
 }
 
@@ -87,7 +84,7 @@ impl Ticket {
 
     /// Records that the batch is applied and its effects are committed.
     pub(crate) fn applied(self) {
-        let mut state = self.watermark.lock();
+        let mut state = self.watermark.0.lock();
         state.floors.remove(&self.number);
         state.newest = state.newest.max(self.no);
     }

@@ -2,8 +2,9 @@
 //! commit, and the API layer reads it.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use vigilmon_common::decide::View;
 use vigilmon_common::dependency::Graph;
 use vigilmon_common::fleet::presence::LOST_AFTER;
@@ -861,10 +862,10 @@ impl SharedDirectory {
     }
 
     pub fn read(&self) -> RwLockReadGuard<'_, Directory> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.read()
     }
 
     pub fn write(&self) -> RwLockWriteGuard<'_, Directory> {
-        self.0.write().unwrap_or_else(PoisonError::into_inner)
+        self.0.write()
     }
 }

@@ -6,10 +6,10 @@
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use vigilmon_common::decide;
 use vigilmon_common::fleet::budget::Budgets;
@@ -81,7 +81,7 @@ impl Dispatch {
         revision: u64,
         sender: mpsc::Sender<ToAgent>,
     ) {
-        let former = self.lock().live.insert(
+        let former = self.table.lock().live.insert(
             agent,
             LiveSession {
                 session,
@@ -102,7 +102,7 @@ impl Dispatch {
 
     /// Unregisters a session unless it was replaced. Returns whether it was the live session.
     pub(crate) fn unregister(&self, agent: AgentId, session: SessionId) -> bool {
-        let mut table = self.lock();
+        let mut table = self.table.lock();
         let is_live = table
             .live
             .get(&agent)
@@ -116,7 +116,8 @@ impl Dispatch {
     /// Whether this is the agent's live session.
     #[must_use]
     pub(crate) fn is_live(&self, agent: AgentId, session: SessionId) -> bool {
-        self.lock()
+        self.table
+            .lock()
             .live
             .get(&agent)
             .is_some_and(|live| live.session == session)
@@ -124,12 +125,12 @@ impl Dispatch {
 
     /// The peer address of the agent's live session.
     pub(crate) fn peer(&self, agent: AgentId) -> Option<IpAddr> {
-        self.lock().live.get(&agent)?.peer
+        self.table.lock().live.get(&agent)?.peer
     }
 
     /// Records which checks the agents declined to run.
     pub(crate) fn record_declines(&self, results: &[CheckResult]) {
-        let mut table = self.lock();
+        let mut table = self.table.lock();
         for batch in results.chunk_by(|a, b| a.agent == b.agent) {
             let declined = table.declined.entry(batch[0].agent).or_default();
             for result in batch {
@@ -147,28 +148,32 @@ impl Dispatch {
         agent: AgentId,
         keep: impl Fn(&MonitorId) -> bool,
     ) -> usize {
-        self.lock().declined.get_mut(&agent).map_or(0, |declined| {
-            declined.retain(keep);
-            declined.len()
-        })
+        self.table
+            .lock()
+            .declined
+            .get_mut(&agent)
+            .map_or(0, |declined| {
+                declined.retain(keep);
+                declined.len()
+            })
     }
 
     /// Closes an agent's session.
     pub(crate) fn close(&self, agent: AgentId, reason: CloseReason) {
-        if let Some(live) = self.lock().live.remove(&agent) {
+        if let Some(live) = self.table.lock().live.remove(&agent) {
             let _ = live.sender.try_send(ToAgent::Close(reason));
         }
     }
 
     /// Drops the state of agents that have been removed.
     pub(crate) fn forget(&self, agents: &[AgentId]) {
-        let mut table = self.lock();
+        let mut table = self.table.lock();
         table.budgets.forget(agents);
         table.declined.retain(|agent, _| !agents.contains(agent));
     }
 
     pub(crate) fn close_all(&self, reason: CloseReason) {
-        for (_, live) in self.lock().live.drain() {
+        for (_, live) in self.table.lock().live.drain() {
             let _ = live.sender.try_send(ToAgent::Close(reason));
         }
     }
@@ -176,7 +181,7 @@ impl Dispatch {
     /// Sends a delta. If the queue is full, closes the session, after which the agent gets a
     /// snapshot.
     pub(crate) fn send_delta(&self, agent: AgentId, delta: Delta) {
-        let mut table = self.lock();
+        let mut table = self.table.lock();
         let Some(live) = table.live.get_mut(&agent) else {
             return;
         };
@@ -188,7 +193,7 @@ impl Dispatch {
 
     /// Requests a vote summary for these monitors.
     pub(crate) fn request_summary(&self, agent: AgentId, monitors: Vec<MonitorId>) {
-        if let Some(live) = self.lock().live.get(&agent) {
+        if let Some(live) = self.table.lock().live.get(&agent) {
             let _ = live.sender.try_send(ToAgent::RequestSummary(monitors));
         }
     }
@@ -202,7 +207,7 @@ impl Dispatch {
         confirmation: &decide::CheckNow,
         now: Duration,
     ) {
-        let mut table = self.lock();
+        let mut table = self.table.lock();
         if !table.live.contains_key(&confirmation.agent) {
             self.undelivered.fetch_add(1, Ordering::Relaxed);
             return;
@@ -238,7 +243,7 @@ impl Dispatch {
 
     /// Requests an on-demand check for a waiting caller. Returns whether the request was queued.
     pub(crate) fn request_check(&self, agent: AgentId, request: CheckNow) -> bool {
-        let table = self.lock();
+        let table = self.table.lock();
         let Some(live) = table.live.get(&agent) else {
             return false;
         };
@@ -249,15 +254,8 @@ impl Dispatch {
     #[must_use]
     pub(crate) fn dropped_checks(&self) -> (u64, u64) {
         (
-            self.lock().budgets.refused(),
+            self.table.lock().budgets.refused(),
             self.undelivered.load(Ordering::Relaxed),
         )
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Table> {
-        // Each update is atomic, so a poisoned table is still consistent.
-        self.table
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 }

@@ -1,8 +1,9 @@
 //! Erases the history of removed projects, as part of the hourly housekeeping.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::time::Time;
 use vigilmon_store::{Change, Erasure, StoreError};
@@ -22,11 +23,7 @@ impl Erasures {
     }
 
     pub(super) fn add(&self, erasure: Erasure) {
-        self.lock().insert(erasure.project(), erasure);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<ProjectId, Erasure>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().insert(erasure.project(), erasure);
     }
 }
 
@@ -37,7 +34,7 @@ pub(super) async fn run(context: &EngineContext, trusted: Time) -> Result<(), St
         let owner = projects.owner(&Key::Channel(id));
         owner.directory.read().channels().contains_key(&id)
     };
-    let erasures: Vec<Erasure> = context.erasures.lock().values().cloned().collect();
+    let erasures: Vec<Erasure> = context.erasures.0.lock().values().cloned().collect();
     for erasure in erasures {
         let project = erasure.project();
         if projects.find(project).is_none() {
@@ -49,7 +46,7 @@ pub(super) async fn run(context: &EngineContext, trusted: Time) -> Result<(), St
                 .state
                 .commit(vec![Change::RemoveErasure(project)])
                 .await?;
-            context.erasures.lock().remove(&project);
+            context.erasures.0.lock().remove(&project);
         }
     }
     Ok(())

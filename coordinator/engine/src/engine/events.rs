@@ -9,8 +9,9 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::notify::body::Body;
@@ -102,7 +103,7 @@ impl Events {
         if events.is_empty() {
             return None;
         }
-        let mut recent = self.lock();
+        let mut recent = self.recent.lock();
         let number = recent.next;
         recent.next += 1;
         let below = recent.newest;
@@ -116,13 +117,13 @@ impl Events {
 
     /// The cursor after all published events.
     pub(crate) fn now(&self) -> PendingId {
-        self.lock().published_until()
+        self.recent.lock().published_until()
     }
 
     /// The events after `cursor`, oldest first. If it is too old, `Err` has the cursor at which the
     /// in-memory events start.
     fn after(&self, cursor: PendingId) -> Result<Vec<EventRecord>, PendingId> {
-        let recent = self.lock();
+        let recent = self.recent.lock();
         if cursor < recent.since {
             return Err(recent.since);
         }
@@ -134,16 +135,12 @@ impl Events {
         let later = recent.events.range(later);
         Ok(later.take(BATCH_MAX).map(|(_, e)| e.clone()).collect())
     }
-
-    fn lock(&self) -> MutexGuard<'_, Recent> {
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl PendingEvents {
     /// Publishes the events under their commit number.
     pub(crate) fn committed(self, commit: CommitNo) {
-        let mut recent = self.publisher.lock();
+        let mut recent = self.publisher.recent.lock();
         recent.floors.remove(&self.number);
         recent.newest = recent.newest.max(commit);
         for mut event in self.events {

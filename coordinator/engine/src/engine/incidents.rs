@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::incident::context::{CONCURRENT_WINDOW, Concurrent, Onset, monitor_of};
@@ -49,22 +50,22 @@ impl Tables {
 impl SharedIncidents {
     #[must_use]
     pub(crate) fn get(&self, id: IncidentId) -> Option<Arc<Incident>> {
-        self.read().by_id.get(&id).cloned()
+        self.0.read().by_id.get(&id).cloned()
     }
 
     /// All cached incidents, newest first.
     #[must_use]
     pub(crate) fn all(&self) -> Vec<Arc<Incident>> {
-        self.read().all.values().rev().cloned().collect()
+        self.0.read().all.values().rev().cloned().collect()
     }
 
     /// The open incidents, newest first.
     pub(crate) fn open(&self) -> Vec<Arc<Incident>> {
-        self.read().open.values().rev().cloned().collect()
+        self.0.read().open.values().rev().cloned().collect()
     }
 
     pub(crate) fn open_count(&self) -> usize {
-        self.read().open.len()
+        self.0.read().open.len()
     }
 
     /// The incidents that began together with this one.
@@ -75,18 +76,18 @@ impl SharedIncidents {
             start + CONCURRENT_WINDOW,
             IncidentId::from_bytes([u8::MAX; 16]),
         );
-        let tables = self.read();
+        let tables = self.0.read();
         let onsets = tables.by_start.range(first..=last).map(|(_, it)| it);
         Concurrent::select(incident, onsets, |id| tables.by_id.get(&id).cloned())
     }
 
     pub(crate) fn newly_resolved(&self) -> usize {
-        self.read().newly_resolved
+        self.0.read().newly_resolved
     }
 
     /// Returns the resolved incidents, newest first, and resets [`Self::newly_resolved`].
     pub(crate) fn begin_archiving(&self) -> Vec<Arc<Incident>> {
-        let mut tables = self.write();
+        let mut tables = self.0.write();
         tables.newly_resolved = 0;
         let capacity = tables.by_id.len() * 2;
         tables.by_id.shrink_to(capacity);
@@ -103,7 +104,7 @@ impl SharedIncidents {
         matches: impl Fn(&Incident) -> bool,
         limit: usize,
     ) -> Vec<Arc<Incident>> {
-        let tables = self.read();
+        let tables = self.0.read();
         let table = match monitor {
             Some(monitor) => tables.by_monitor.get(&monitor),
             None if only_open => Some(&tables.open),
@@ -123,7 +124,7 @@ impl SharedIncidents {
 
     pub fn put(&self, incident: Incident) {
         let (cursor, incident) = (IncidentCursor::of(&incident), Arc::new(incident));
-        let mut tables = self.write();
+        let mut tables = self.0.write();
         tables.remove(incident.id);
         if incident.is_open() {
             tables.open.insert(cursor, Arc::clone(&incident));
@@ -142,14 +143,6 @@ impl SharedIncidents {
     }
 
     pub(crate) fn remove(&self, id: IncidentId) {
-        self.write().remove(id);
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, Tables> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, Tables> {
-        self.0.write().unwrap_or_else(PoisonError::into_inner)
+        self.0.write().remove(id);
     }
 }

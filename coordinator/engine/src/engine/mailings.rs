@@ -4,8 +4,9 @@
 //! page.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use vigilmon_common::id::{ProjectId, StatusPageId};
 use vigilmon_common::status_page::PageEntry;
@@ -185,7 +186,7 @@ impl SharedMailings {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, BTreeMap<StatusPageId, PageMailings>> {
-        self.pages.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pages.lock()
     }
 
     /// Accesses a page, if it has subscriptions enabled.

@@ -4,9 +4,9 @@
 //! directory before the maintenance log, and that before the uptime log.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
+use parking_lot::{RwLock, RwLockReadGuard};
 use vigilmon_common::decide::{self, Status};
 use vigilmon_common::heartbeat::{self, HeartbeatStatus};
 use vigilmon_common::id::MonitorId;
@@ -31,12 +31,12 @@ pub(crate) struct SharedMaintenance {
 
 impl SharedMaintenance {
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, MaintenanceLog> {
-        self.log.read().unwrap_or_else(PoisonError::into_inner)
+        self.log.read()
     }
 
     /// Applies committed changes.
     pub(crate) fn apply(&self, changes: impl IntoIterator<Item = LogChange>) {
-        let mut log = self.write();
+        let mut log = self.log.write();
         changes.into_iter().for_each(|change| log.apply(change));
         self.version.fetch_add(1, Ordering::SeqCst);
     }
@@ -44,10 +44,6 @@ impl SharedMaintenance {
     /// Incremented by every change. Read it before the log.
     pub(crate) fn version(&self) -> u64 {
         self.version.load(Ordering::SeqCst)
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, MaintenanceLog> {
-        self.log.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -61,7 +57,7 @@ pub(super) async fn sweep(context: &EngineContext, oldest: Time) -> Result<(), S
             context.stores.state.commit(changes).await?;
             project.maintenance.apply(removals());
         }
-        project.maintenance.write().advance(context.clock.now());
+        project.maintenance.log.write().advance(context.clock.now());
     }
     Ok(())
 }

@@ -3,8 +3,9 @@
 //! The history returns the marks of all monitors at once, so the pages of a report share one read.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{MarkState, UptimeMark};
@@ -51,16 +52,12 @@ pub(super) struct OlderUptimeMarksCache(Arc<Mutex<Option<Arc<OlderUptimeMarks>>>
 
 impl OlderUptimeMarksCache {
     pub(super) fn get(&self, project: ProjectId, from: Time) -> Option<Arc<OlderUptimeMarks>> {
-        let cached = self.lock().clone();
+        let cached = self.0.lock().clone();
         cached.filter(|it| it.project == project && it.from <= from)
     }
 
     pub(super) fn set(&self, marks: Option<Arc<OlderUptimeMarks>>) {
-        *self.lock() = marks;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Arc<OlderUptimeMarks>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock() = marks;
     }
 }
 

@@ -5,10 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use arc_swap::ArcSwap;
+use parking_lot::{MutexGuard, RwLock};
 use tokio::sync::{Mutex, Semaphore, watch};
 use vigilmon_common::heartbeat::ping_token_taken;
 use vigilmon_common::id::{ChannelId, Epoch, ProjectId};
@@ -47,7 +48,7 @@ pub struct ProjectState {
     pub(crate) directory: SharedDirectory,
     /// Replaced through [`Projects::publish`].
     routing: ArcSwap<Routing>,
-    failing: std::sync::Mutex<FailingChannels>,
+    failing: parking_lot::Mutex<FailingChannels>,
     /// Open and recently resolved incidents, as last committed.
     pub incidents: SharedIncidents,
     pub(crate) maintenance: SharedMaintenance,
@@ -68,7 +69,7 @@ pub struct ProjectState {
     /// Held from reading a resolved incident until it is archived or its comment is committed.
     pub(crate) archiving: Arc<Mutex<()>>,
     /// The time of the last request, and its number of alerts or its error.
-    pub(crate) last_incoming_request: std::sync::Mutex<Option<(Time, Result<usize, String>)>>,
+    pub(crate) last_incoming_request: parking_lot::Mutex<Option<(Time, Result<usize, String>)>>,
 }
 
 impl ProjectState {
@@ -96,7 +97,7 @@ impl ProjectState {
 
     /// Call [`Projects::publish_failing`] after changing `reported`.
     pub(crate) fn failing(&self) -> MutexGuard<'_, FailingChannels> {
-        self.failing.lock().unwrap_or_else(PoisonError::into_inner)
+        self.failing.lock()
     }
 
     pub(crate) fn notify_pages(&self) {
@@ -222,7 +223,7 @@ impl Projects {
     pub(crate) fn find(&self, id: ProjectId) -> Option<Arc<ProjectState>> {
         match id.is_default() {
             true => Some(Arc::clone(&self.0.default)),
-            false => self.read().by_id.get(&id).cloned(),
+            false => self.0.all.read().by_id.get(&id).cloned(),
         }
     }
 
@@ -240,12 +241,12 @@ impl Projects {
     }
 
     pub(crate) fn named(&self, name: &str) -> Option<Arc<ProjectState>> {
-        self.read().by_name.get(name).cloned()
+        self.0.all.read().by_name.get(name).cloned()
     }
 
     /// All projects, sorted by name.
     pub(crate) fn all(&self) -> Vec<Arc<ProjectState>> {
-        self.read().by_name.values().cloned().collect()
+        self.0.all.read().by_name.values().cloned().collect()
     }
 
     /// The only project whose directory can contain the key. This is `default` for an unknown key, so
@@ -266,7 +267,7 @@ impl Projects {
     /// Unregisters a project and empties it, so that requests in progress find nothing.
     pub(crate) fn remove(&self, project: &ProjectState) {
         {
-            let mut all = self.write();
+            let mut all = self.0.all.write();
             all.by_name.remove(project.settings().name.as_str());
             all.by_id.remove(&project.id);
             all.on_call_periods.remove(&project.id);
@@ -313,7 +314,7 @@ impl Projects {
     /// whether there was any.
     pub(crate) fn publish_handoffs(&self, now: Time) -> bool {
         let outdated: Vec<ProjectId> = {
-            let all = self.read();
+            let all = self.0.all.read();
             let periods = all.on_call_periods.iter();
             periods
                 .filter(|(_, it)| !it.contains(&now))
@@ -338,7 +339,13 @@ impl Projects {
 
     /// The next shift boundary in any project.
     pub(crate) fn next_handoff(&self) -> Option<Time> {
-        self.read().on_call_periods.values().map(|it| it.end).min()
+        self.0
+            .all
+            .read()
+            .on_call_periods
+            .values()
+            .map(|it| it.end)
+            .min()
     }
 
     /// Resolves the rotations of a routing that is about to be published.
@@ -346,9 +353,13 @@ impl Projects {
         let next = routing.set_on_call(project.directory.read().overrides(), now);
         if routing.has_rotations() {
             let period = now..next.unwrap_or(Time::FAR_FUTURE);
-            self.write().on_call_periods.insert(project.id, period);
+            self.0
+                .all
+                .write()
+                .on_call_periods
+                .insert(project.id, period);
         } else {
-            self.write().on_call_periods.remove(&project.id);
+            self.0.all.write().on_call_periods.remove(&project.id);
         }
     }
 
@@ -445,18 +456,10 @@ impl Projects {
             let default = self.0.default.directory.clone();
             project.directory.write().set_shared_agents(default);
         }
-        let mut all = self.write();
+        let mut all = self.0.all.write();
         let name = project.settings().name.to_string();
         all.by_name.insert(name, Arc::clone(&project));
         all.by_id.insert(project.id, project);
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, Tables> {
-        self.0.all.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, Tables> {
-        self.0.all.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

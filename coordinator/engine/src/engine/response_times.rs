@@ -2,8 +2,8 @@
 //! new sample does not count as a change of a page.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::status_page::StatusPage;
@@ -19,7 +19,7 @@ pub(crate) struct ResponseSamples(Mutex<HashMap<MonitorId, Samples>>);
 
 impl ResponseSamples {
     pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<MonitorId, Samples>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

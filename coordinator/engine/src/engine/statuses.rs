@@ -3,10 +3,11 @@
 //! counts the entries of each status, which every page shows.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
+use parking_lot::{RwLock, RwLockReadGuard};
 use vigilmon_common::decide::Status;
 use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::id::MonitorId;
@@ -99,7 +100,7 @@ impl HeartbeatStatuses {
 
 impl<B> StatusCache<B> {
     pub fn read(&self) -> RwLockReadGuard<'_, HashMap<MonitorId, B>> {
-        self.entries.read().unwrap_or_else(PoisonError::into_inner)
+        self.entries.read()
     }
 
     pub(crate) fn put(&self, summaries: impl IntoIterator<Item = (MonitorId, B)>)
@@ -109,7 +110,7 @@ impl<B> StatusCache<B> {
         let mut summaries = summaries.into_iter().peekable();
         // Most batches change nothing, so avoid the write lock.
         if summaries.peek().is_some() {
-            let mut entries = self.write();
+            let mut entries = self.entries.write();
             for (id, summary) in summaries {
                 let to = summary.status_index();
                 let from = entries.insert(id, summary).and_then(|it| it.status_index());
@@ -122,7 +123,7 @@ impl<B> StatusCache<B> {
     where
         B: Counted,
     {
-        let mut entries = self.write();
+        let mut entries = self.entries.write();
         self.recount(entries.remove(&id).and_then(|it| it.status_index()), None);
     }
 
@@ -136,10 +137,6 @@ impl<B> StatusCache<B> {
         if let Some(index) = to {
             self.counts[index].fetch_add(1, Ordering::Relaxed);
         }
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, HashMap<MonitorId, B>> {
-        self.entries.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

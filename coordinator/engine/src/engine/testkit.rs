@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::decide::Constants;
 use vigilmon_common::heartbeat::{
@@ -103,11 +104,11 @@ pub(in crate::engine) struct RecordingNotifier {
 #[async_trait]
 impl Notifier for RecordingNotifier {
     fn added(&self, entries: Vec<OutboxEntry>) {
-        self.entries.lock().unwrap().extend(entries);
+        self.entries.lock().extend(entries);
     }
 
     fn holds_changed(&self, incidents: Vec<IncidentId>) {
-        self.changed_holds.lock().unwrap().extend(incidents);
+        self.changed_holds.lock().extend(incidents);
     }
 
     fn channel_changed(&self, _channel: &Channel) {}
@@ -467,12 +468,12 @@ impl Fixture {
 
     /// The event types of the recorded outbox entries, in order.
     pub(in crate::engine) fn notifications(&self) -> Vec<String> {
-        let notifier = self.notifications.entries.lock().unwrap();
+        let notifier = self.notifications.entries.lock();
         notifier.iter().map(|entry| entry.event.clone()).collect()
     }
 
     pub(in crate::engine) fn outbox(&self) -> Vec<OutboxEntry> {
-        self.notifications.entries.lock().unwrap().clone()
+        self.notifications.entries.lock().clone()
     }
 
     /// Runs the fleet owner's periodic work, and then lets the owners evaluate the waiting outbox
@@ -507,7 +508,7 @@ impl Fixture {
 
     /// The incidents whose holds have changed since the last call.
     pub(in crate::engine) fn take_changed_holds(&self) -> Vec<IncidentId> {
-        std::mem::take(&mut self.notifications.changed_holds.lock().unwrap())
+        std::mem::take(&mut self.notifications.changed_holds.lock())
     }
 
     /// The only incident, open or closed.

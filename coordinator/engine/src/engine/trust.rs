@@ -2,8 +2,9 @@
 //! of the coordinator they can use at a time.
 
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::heartbeat::ping_token_problem;
@@ -159,7 +160,7 @@ impl Handle {
         if self.project.settings().trusted {
             return Ok(());
         }
-        let mut limiter = limiter.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut limiter = limiter.lock();
         let admitted = limiter.admit((), self.context.clock.now());
         admitted.map_err(|exceeded| exceeded.retry_after_seconds)
     }

@@ -9,10 +9,11 @@
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
+use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::{Mutex, Notify};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::decide::{self, Status};
@@ -130,22 +131,18 @@ impl SharedUptime {
     ) -> Result<(), StoreError> {
         let marks = self.read().jump_marks(all, jump);
         stores.history.mark(&marks).await?;
-        self.write().jumped(&marks, jump);
+        self.log.write().jumped(&marks, jump);
         self.compared.store(0, Ordering::Relaxed);
         Ok(())
     }
 
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, UptimeLog> {
-        self.log.read().unwrap_or_else(PoisonError::into_inner)
+        self.log.read()
     }
 
     /// Records a committed incident.
     pub(crate) fn incident(&self, incident: &Incident) {
-        self.write().incident(incident);
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, UptimeLog> {
-        self.log.write().unwrap_or_else(PoisonError::into_inner)
+        self.log.write().incident(incident);
     }
 }
 
@@ -218,7 +215,7 @@ async fn reload(context: &EngineContext, now: Time) -> Result<(), StoreError> {
     let mut marks = context.stores.history.marks(now - IN_MEMORY).await?;
     let outages = incidents.iter().flat_map(|incident| outages(incident));
     marks.extend(outages.filter(|mark| mark.to.is_some()));
-    let mut log = context.uptime.write();
+    let mut log = context.uptime.log.write();
     marks.iter().for_each(|mark| log.take(mark));
     Ok(())
 }
@@ -291,13 +288,13 @@ async fn mark_minute(context: &EngineContext, now: Time) -> Result<(), StoreErro
             UptimeMark::clock_reading(now),
         ];
         context.stores.history.mark(&marks).await?;
-        uptime.write().advance(&marks, now);
+        uptime.log.write().advance(&marks, now);
     } else {
         let all = evaluability(context);
         let mut marks = uptime.read().marks(&all, now);
         marks.push(UptimeMark::clock_reading(now));
         context.stores.history.mark(&marks).await?;
-        uptime.write().marked(&marks, &all, now);
+        uptime.log.write().marked(&marks, &all, now);
         // Computed again, because a status may have changed between the two reads.
         let hashes = all.iter().map(|(id, evaluable)| hash_of(*id, *evaluable));
         let compared = hashes.fold(hour, |sum, hash| sum ^ hash);

@@ -57,7 +57,7 @@ impl Metrics {
     /// Updates the series from `snapshot` and encodes them.
     pub(crate) fn render_snapshot(&self, snapshot: &Snapshot, format: Format) -> String {
         // Held until the end, so that a concurrent scrape cannot see a partial update.
-        let mut exported = self.exported();
+        let mut exported = self.exported.lock();
         self.set_totals(snapshot);
         self.merge_other_regions(&mut exported.regions, &snapshot.other_regions);
         self.export_regions(&mut exported.regions, &snapshot.regions);
@@ -67,7 +67,7 @@ impl Metrics {
 
     /// Drops the series of all other regions and channels, as a scrape would.
     pub(crate) fn retain_series(&self, regions: &BTreeSet<String>, channels: &BTreeSet<String>) {
-        let mut exported = self.exported();
+        let mut exported = self.exported.lock();
         for region in exported.regions.extract_if(.., |it| !regions.contains(it)) {
             self.remove_region_series(&region);
         }

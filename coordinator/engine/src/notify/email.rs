@@ -4,11 +4,10 @@
 //! a duplicate. The emails of one incident reference a common root and form a thread. The address
 //! policy does not apply to the SMTP server.
 
-use std::sync::{Mutex, PoisonError};
-
 use askama::Template;
 use lettre::Address;
 use lettre::message::{Mailbox, Message as Mail, MultiPart};
+use parking_lot::Mutex;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::notify::delivery::limit_notice::Notified;
 use vigilmon_common::notify::delivery::{
@@ -121,7 +120,7 @@ impl Mailer {
         notice: &Message,
         now: Time,
     ) {
-        let notified = || self.notified.lock().unwrap_or_else(PoisonError::into_inner);
+        let notified = || self.notified.lock();
         let mut due = select_recipients(to, &blocked.recipients).unwrap_or_default();
         let mut entry = blocked.clone();
         entry.key.push_str("_limit");

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -10,6 +10,7 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use vigilmon_common::id::ChannelId;
@@ -100,11 +101,11 @@ impl Receiver {
     }
 
     pub(super) fn plan(&self, plan: impl IntoIterator<Item = Planned>) {
-        self.state.0.lock().unwrap().0.extend(plan);
+        self.state.0.lock().0.extend(plan);
     }
 
     pub(super) fn received(&self) -> Vec<Received> {
-        self.state.0.lock().unwrap().1.clone()
+        self.state.0.lock().1.clone()
     }
 }
 
@@ -116,7 +117,7 @@ async fn respond(
 ) -> Response {
     let path = uri.to_string();
     let planned = {
-        let mut state = state.0.lock().unwrap();
+        let mut state = state.0.lock();
         state.1.push(Received {
             path,
             headers,

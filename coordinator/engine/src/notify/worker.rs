@@ -5,11 +5,12 @@
 //! mailbox overflows, the worker reloads the entries from the store.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
@@ -145,14 +146,6 @@ struct Shared {
     clock: SharedClock,
 }
 
-impl Shared {
-    fn unreachable(&self) -> MutexGuard<'_, UnreachableChannels> {
-        self.unreachable
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// Replaces the senders of a running worker. Attempts in progress keep the previous ones.
 #[derive(Clone)]
 pub struct SendersSlot(Arc<Shared>);
@@ -166,7 +159,7 @@ impl SendersSlot {
     /// The unreachable channels that the standbys should test now.
     #[must_use]
     pub fn take_unreachable(&self) -> Vec<ChannelId> {
-        self.0.unreachable().take_due(self.0.clock.monotonic())
+        self.0.unreachable.lock().take_due(self.0.clock.monotonic())
     }
 
     pub fn replace(&self, senders: Senders) {
@@ -580,7 +573,8 @@ async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
             {
                 let is_unreachable = matches!(&attempted.outcome, DeliveryOutcome::Failed(it) if it.kind == FailureKind::Unreachable);
                 shared
-                    .unreachable()
+                    .unreachable
+                    .lock()
                     .record(channel.id, is_unreachable, started);
             }
             log(&channel, entry, &attempted, watch.elapsed());

@@ -7,7 +7,6 @@ use std::error::Error;
 use std::mem::DropGuard;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use lettre::Address;
@@ -16,6 +15,7 @@ use lettre::transport::smtp::authentication::{Credentials, Mechanism};
 use lettre::transport::smtp::client::{AsyncSmtpConnection, TlsParameters};
 use lettre::transport::smtp::commands::{Data, Mail, Rcpt, Rset};
 use lettre::transport::smtp::extension::{ClientId, Extension, MailBodyParameter, MailParameter};
+use parking_lot::Mutex;
 use tokio::net::UdpSocket;
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::timeout;
@@ -187,16 +187,12 @@ impl Sessions {
     /// Takes an idle connection that is still alive.
     async fn take_idle(&self) -> Option<AsyncSmtpConnection> {
         loop {
-            let free = self.free().pop_front();
+            let free = self.free.lock().pop_front();
             let mut connection = free?;
             if let Ok(true) = timeout(QUIT_TIMEOUT, connection.test_connected()).await {
                 return Some(connection);
             }
         }
-    }
-
-    fn free(&self) -> std::sync::MutexGuard<'_, VecDeque<AsyncSmtpConnection>> {
-        self.free.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn connect(&self) -> Result<AsyncSmtpConnection, StepError> {
@@ -438,7 +434,7 @@ impl Session<'_> {
             return;
         }
         if self.pool.waiting.load(Ordering::Relaxed) > 0 {
-            self.pool.free().push_back(self.connection);
+            self.pool.free.lock().push_back(self.connection);
         } else {
             // The email is already sent, so a failed `QUIT` does not matter.
             let _ = timeout(QUIT_TIMEOUT, self.connection.quit()).await;

@@ -1,8 +1,9 @@
 //! A mock SMTP server on a real socket.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -47,11 +48,11 @@ impl Relay {
 
     /// Rejects the next recipient with this reply.
     pub(crate) fn reject_next(&self, line: &'static str) {
-        self.rejections.lock().unwrap().push_back(line);
+        self.rejections.lock().push_back(line);
     }
 
     pub(crate) fn received(&self) -> Vec<ReceivedEmail> {
-        self.received.lock().unwrap().clone()
+        self.received.lock().clone()
     }
 }
 
@@ -77,7 +78,7 @@ async fn serve(
                 mail.from = line;
                 "250 ok"
             }
-            "RCPT" => match rejections.lock().unwrap().pop_front() {
+            "RCPT" => match rejections.lock().pop_front() {
                 Some(rejection) => rejection,
                 None => {
                     mail.to.push(line);
@@ -92,7 +93,7 @@ async fn serve(
                     mail.data.push_str(line.trim_prefix('.'));
                     mail.data.push('\n');
                 }
-                received.lock().unwrap().push(std::mem::take(&mut mail));
+                received.lock().push(std::mem::take(&mut mail));
                 "250 taken"
             }
             "RSET" | "NOOP" => "250 ok",

@@ -87,7 +87,8 @@ async fn fetch_validator(
     session: SessionId,
 ) -> Result<ResultValidator, Status> {
     let live = service
-        .live()
+        .live
+        .lock()
         .get(&session)
         .cloned()
         .ok_or_else(session_ended)?;

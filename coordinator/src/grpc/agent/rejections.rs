@@ -2,8 +2,9 @@
 //! share one rate limit.
 
 use std::net::IpAddr;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 /// The minimum time between two log lines.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -30,7 +31,7 @@ impl RejectionLog {
 
     /// If a line is allowed, returns the number of rejections that were suppressed before it.
     fn admit(&self, now: Duration) -> Option<u64> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         if now < state.next_line {
             state.suppressed += 1;
             return None;

@@ -69,7 +69,7 @@ pub(super) async fn serve(
         let (agent, id) = (session.agent, session.id);
         let access = session.access.clone();
         let ended = session.run(effects, is_remote).await;
-        service.live().remove(&id);
+        service.live.lock().remove(&id);
         access.disconnect(agent, id).await;
         ended
     };
@@ -156,7 +156,7 @@ impl Session {
             session: SessionId::new(at, bytes),
         };
         let (agent, id) = (arrival.agent(), arrival.session);
-        let admitted = service.fences().admit(agent, hello.boot);
+        let admitted = service.fences.lock().admit(agent, hello.boot);
         admitted.map_err(|r| rejection_status(&r))?;
         let (to_session, from_engine) = mpsc::channel(SESSION_QUEUE);
         let access = service.access.for_token(token);
@@ -176,14 +176,14 @@ impl Session {
             }
             other => error::status(other),
         })?;
-        service.access.forget_removed(&mut service.fences());
+        service.access.forget_removed(&mut service.fences.lock());
         let (validator_sender, validator_requests) = mpsc::channel(1);
         let live = LiveSession {
             agent,
             token: token.id,
             validator_requests: validator_sender,
         };
-        service.live().insert(id, live);
+        service.live.lock().insert(id, live);
         let mut effects = Vec::new();
         let admitted = Admitted {
             agent,

@@ -299,11 +299,11 @@ fn the_base_path_is_stripped_and_the_query_is_kept() {
 #[tokio::test]
 async fn a_ping_overtakes_a_backlog_of_page_requests() {
     const READERS: usize = 400;
-    let paths = Arc::new(std::sync::Mutex::new(Vec::new()));
+    let paths = Arc::new(parking_lot::Mutex::new(Vec::new()));
     let record = {
         let paths = Arc::clone(&paths);
         move |uri: http::Uri| async move {
-            paths.lock().unwrap().push(uri.path().to_owned());
+            paths.lock().push(uri.path().to_owned());
             "127.0.0.1"
         }
     };
@@ -319,7 +319,7 @@ async fn a_ping_overtakes_a_backlog_of_page_requests() {
         read_response(&mut stream).await;
         streams.push(stream);
     }
-    paths.lock().unwrap().clear();
+    paths.lock().clear();
 
     // The server shares this thread, so all requests are sent before it reads any.
     let ping = b"GET /ping/0123456789abcdefghijkl HTTP/1.1\r\nhost: x\r\n\r\n";
@@ -330,7 +330,7 @@ async fn a_ping_overtakes_a_backlog_of_page_requests() {
     for stream in &mut streams {
         read_response(stream).await;
     }
-    let paths = paths.lock().unwrap();
+    let paths = paths.lock();
     let position = paths.iter().position(|path| path != "/").unwrap();
     assert!(
         position < READERS / 2,

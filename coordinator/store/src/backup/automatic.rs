@@ -6,10 +6,11 @@
 
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use std::{fmt, fs, io};
 
+use parking_lot::Mutex;
 use vigilmon_common::storage::disk::{DAILY_BACKUPS_MAX, MinFree, daily_backups_kept};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
@@ -137,7 +138,7 @@ impl AutoBackups {
     pub async fn discard_unfinished(&self) {
         let path = self.directory.join(DAILY_PARTIAL);
         if blocking(move || Ok(fs::remove_file(path)?)).await.is_ok() {
-            self.last_attempt().day = Some(day_of(self.clock.now()));
+            self.last_attempt.lock().day = Some(day_of(self.clock.now()));
             self.record(Err(Failure::interrupted()));
         }
     }
@@ -151,8 +152,8 @@ impl AutoBackups {
     ) {
         let now = self.clock.now();
         let day = day_of(now);
-        let is_repeated = self.last_attempt().day.replace(day) == Some(day);
-        if is_repeated && self.last_attempt().failure.is_some() {
+        let is_repeated = self.last_attempt.lock().day.replace(day) == Some(day);
+        if is_repeated && self.last_attempt.lock().failure.is_some() {
             return;
         }
         let name = DAILY[day.rem_euclid(7) as usize];
@@ -232,13 +233,13 @@ impl AutoBackups {
     /// Whether the latest daily backup has failed. It reads no file.
     #[must_use]
     pub fn is_failing(&self) -> bool {
-        self.last_attempt().failure.is_some()
+        self.last_attempt.lock().failure.is_some()
     }
 
     /// Why the latest daily backup has failed. It reads no file.
     #[must_use]
     pub fn failure(&self) -> Option<Failure> {
-        self.last_attempt().failure.clone()
+        self.last_attempt.lock().failure.clone()
     }
 
     /// The times of the backups. Reads the header of each file, and therefore blocks.
@@ -273,13 +274,7 @@ impl AutoBackups {
         if let Err(Failure { cause, remedy }) = &result {
             tracing::warn!(error = cause, remedy, "daily backup failed");
         }
-        self.last_attempt().failure = result.err();
-    }
-
-    fn last_attempt(&self) -> MutexGuard<'_, Attempt> {
-        self.last_attempt
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.last_attempt.lock().failure = result.err();
     }
 }
 

@@ -8,8 +8,9 @@
 use std::collections::VecDeque;
 use std::ops::ControlFlow::Continue;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use vigilmon_common::id::MonitorId;
 
 use super::key;
@@ -63,7 +64,7 @@ struct Segment {
 impl LogIndex {
     /// Adds a group. Its number must be higher than those of all previous groups.
     pub(super) fn add(&self, HistoryNo(no): HistoryNo, monitors: &[MonitorHash]) {
-        let all = &mut self.lock().all;
+        let all = &mut self.0.lock().all;
         let mut segment = match all.pop_back() {
             Some(last) if last.accepts(no) => last,
             last => {
@@ -84,7 +85,7 @@ impl LogIndex {
 
     /// Removes the groups up to `compacted`.
     pub(super) fn remove_through(&self, HistoryNo(compacted): HistoryNo) {
-        let mut segments = self.lock();
+        let mut segments = self.0.lock();
         segments.start = compacted + 1;
         segments.all.retain(|it| it.groups.end > compacted + 1);
     }
@@ -111,7 +112,7 @@ impl LogIndex {
 
     fn candidates(&self, monitor: MonitorId) -> Vec<Range<u64>> {
         let MonitorHash(hash) = MonitorHash::of(monitor);
-        let segments = self.lock();
+        let segments = self.0.lock();
         let mut ranges: Vec<Range<u64>> = Vec::new();
         let mut add = |range: Range<u64>| match ranges.last_mut() {
             _ if range.is_empty() || range.end <= segments.start => {}
@@ -134,10 +135,6 @@ impl LogIndex {
         }
         add(uncovered..u64::MAX);
         ranges
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Segments> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -197,14 +194,14 @@ mod tests {
     fn sealed_groups_are_removed() {
         let index = index(1..6000, 1);
         index.remove_through(HistoryNo(4500));
-        assert_eq!(index.lock().all.len(), 1);
+        assert_eq!(index.0.lock().all.len(), 1);
         assert_eq!(index.candidates(monitor(250)), [5250..5251, 6000..u64::MAX]);
     }
 
     #[test]
     fn groups_beyond_the_size_limit_are_scanned() {
         let index = index((1..=SEGMENTS_MAX as u64 + 10).map(|n| n * 2), 1);
-        assert_eq!(index.lock().all.len(), SEGMENTS_MAX);
+        assert_eq!(index.0.lock().all.len(), SEGMENTS_MAX);
         let ranges = index.candidates(monitor(2));
         assert!(ranges.iter().any(|range| range.contains(&2)));
     }

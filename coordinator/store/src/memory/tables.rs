@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::Entry;
 use crate::error::Cause;
@@ -16,18 +18,14 @@ type Entries = Arc<BTreeMap<Vec<u8>, Vec<u8>>>;
 pub(super) struct MemoryTables(Mutex<BTreeMap<Table, Entries>>);
 
 impl MemoryTables {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Table, Entries>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn snapshot(&self, table: Table) -> Option<Entries> {
-        self.lock().get(&table).cloned()
+        self.0.lock().get(&table).cloned()
     }
 }
 
 impl Tables for MemoryTables {
     fn write(&self, puts: Vec<Put>, _is_synced: bool) -> Result<(), Cause> {
-        let mut tables = self.lock();
+        let mut tables = self.0.lock();
         for (table, key, value) in puts {
             let entries = Arc::make_mut(tables.entry(table).or_default());
             match value {
@@ -44,7 +42,11 @@ impl Tables for MemoryTables {
     }
 
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, Cause> {
-        Ok(self.lock().get(&table).and_then(|it| it.get(key).cloned()))
+        Ok(self
+            .0
+            .lock()
+            .get(&table)
+            .and_then(|it| it.get(key).cloned()))
     }
 
     fn visit(
@@ -80,7 +82,7 @@ impl Tables for MemoryTables {
     }
 
     fn trim(&self, table: Table, end: &[u8]) -> Result<(), Cause> {
-        if let Some(entries) = self.lock().get_mut(&table) {
+        if let Some(entries) = self.0.lock().get_mut(&table) {
             let entries = Arc::make_mut(entries);
             *entries = entries.split_off(end);
         }
@@ -93,11 +95,11 @@ impl Tables for MemoryTables {
     }
 
     fn all(&self) -> Vec<Table> {
-        self.lock().keys().copied().collect()
+        self.0.lock().keys().copied().collect()
     }
 
     fn drop_table(&self, table: Table) -> Result<(), Cause> {
-        self.lock().remove(&table);
+        self.0.lock().remove(&table);
         Ok(())
     }
 

@@ -1,10 +1,11 @@
 //! Tracks whether the leader's lease is still valid, for all tasks and threads that depend on it.
 
 use std::future::poll_fn;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::cluster::{ClockReading, Hold};
 use vigilmon_common::id::Epoch;
@@ -75,12 +76,12 @@ impl Lease {
     /// The database's first error since the last renewal, which explains a lost lease.
     #[must_use]
     pub fn first_error(&self) -> Option<String> {
-        self.error().clone()
+        self.error.lock().clone()
     }
 
     pub(super) fn record_error(&self, error: &DatabaseError) {
         if !matches!(error, DatabaseError::TermOver) {
-            self.error().get_or_insert_with(|| error.to_string());
+            self.error.lock().get_or_insert_with(|| error.to_string());
         }
     }
 
@@ -89,20 +90,12 @@ impl Lease {
     }
 
     pub(super) fn renewed(&self, sent: ClockReading) {
-        self.hold().renewed(sent, moment(&self.clock));
-        self.error().take_if(|_| self.holds());
-    }
-
-    fn error(&self) -> MutexGuard<'_, Option<String>> {
-        self.error.lock().unwrap_or_else(PoisonError::into_inner)
+        self.hold.lock().renewed(sent, moment(&self.clock));
+        self.error.lock().take_if(|_| self.holds());
     }
 
     fn remaining(&self) -> Option<Duration> {
-        let left = self.hold().left(moment(&self.clock));
+        let left = self.hold.lock().left(moment(&self.clock));
         left.filter(|_| !self.ended.is_cancelled())
-    }
-
-    fn hold(&self) -> MutexGuard<'_, Hold> {
-        self.hold.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

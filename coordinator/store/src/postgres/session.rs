@@ -12,7 +12,7 @@
 //! `pg_dump` runs.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
@@ -53,16 +53,16 @@ pub(super) struct Claim {
 
 /// The newest claim of each log that this process has written or read.
 #[derive(Clone, Default)]
-pub(super) struct SeenClaims(Arc<std::sync::Mutex<[Claim; 3]>>);
+pub(super) struct SeenClaims(Arc<parking_lot::Mutex<[Claim; 3]>>);
 
 impl SeenClaims {
     pub(super) fn record(&self, line: usize, claim: Claim) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all[line] = all[line].max(claim);
     }
 
     pub(super) fn all(&self) -> [Claim; 3] {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock()
     }
 }
 

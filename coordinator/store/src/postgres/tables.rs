@@ -7,7 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included};
 use std::ops::ControlFlow::{self, Break, Continue};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::connection::Value::{self, Bytes, Int, List};
 use super::connection::{LOCK_NOT_AVAILABLE, Row, UNDEFINED_TABLE};
@@ -65,10 +67,6 @@ fn name(table: Table) -> String {
     format!("{PREFIX}{}", table.name().replace('-', "_"))
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl PostgresTables {
     pub(crate) fn open(session: Arc<Session>) -> Result<Self, Cause> {
         let sql = "SELECT tablename::text FROM pg_tables WHERE schemaname = 'vigilmon'";
@@ -88,7 +86,7 @@ impl PostgresTables {
     }
 
     fn exists(&self, table: Table) -> bool {
-        lock(&self.existing).contains(&table)
+        self.existing.lock().contains(&table)
     }
 
     fn page(
@@ -160,7 +158,7 @@ impl Tables for PostgresTables {
                 self.session
                     .query(&schema::create_history(&name(table)), &[]),
             )?;
-            lock(&self.existing).insert(table);
+            self.existing.lock().insert(table);
         }
         let line = if is_synced {
             ClaimLog::History
@@ -173,7 +171,7 @@ impl Tables for PostgresTables {
             .collect();
         self.session.wait(self.session.write(line, 0, &tables))?;
         if let Some(groups) = changes.remove(&Table::Log) {
-            lock(&self.recent).apply(groups);
+            self.recent.lock().apply(groups);
         }
         Ok(())
     }
@@ -203,7 +201,7 @@ impl Tables for PostgresTables {
     ) -> Result<(), Cause> {
         let mut recent = Vec::new();
         if table == Table::Log && !is_reverse {
-            let all = lock(&self.recent);
+            let all = self.recent.lock();
             let groups = all.groups.range::<[u8], _>((Included(from), Excluded(to)));
             recent.extend(groups.map(|(key, group)| (key.clone(), Arc::clone(group))));
         }
@@ -256,7 +254,7 @@ impl Tables for PostgresTables {
     }
 
     fn all(&self) -> Vec<Table> {
-        lock(&self.existing).iter().copied().collect()
+        self.existing.lock().iter().copied().collect()
     }
 
     fn drop_table(&self, table: Table) -> Result<(), Cause> {
@@ -266,7 +264,7 @@ impl Tables for PostgresTables {
                 .query(&schema::drop_history(&name(table)), &[])
                 .await
             {
-                Ok(_) => drop(lock(&self.existing).remove(&table)),
+                Ok(_) => drop(self.existing.lock().remove(&table)),
                 Err(error) if error.has_code(LOCK_NOT_AVAILABLE) => {}
                 Err(error) => return Err(error),
             }

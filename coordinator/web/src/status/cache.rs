@@ -6,10 +6,11 @@
 //! rendered page also expires at that time.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use vigilmon_api::api::access::status_page::PublicPage;
 use vigilmon_api::texts::Texts;
@@ -121,7 +122,7 @@ impl PublicPages {
     /// The unexpired snapshot of exactly this version of the page. That of a newer version may need
     /// a password, and that of an older one may show a removed entry.
     fn last(&self, public: &Arc<PublicPage>) -> Option<Arc<Rendered>> {
-        let last = lock(&self.0.cache.rendered).get(&public.page.id).cloned()?;
+        let last = self.0.cache.rendered.lock().get(&public.page.id).cloned()?;
         let now = self.0.access.clock().now();
         let is_valid = Arc::ptr_eq(&last.one, public) && last.expires_at.is_none_or(|at| now < at);
         is_valid.then_some(last)
@@ -179,18 +180,18 @@ impl PublicPages {
         });
         // `exists` can wait for a directory, so it runs without the lock that all pages share.
         let all = &inner.cache.rendered;
-        let ids = Vec::from_iter(lock(all).keys().copied());
+        let ids = Vec::from_iter(all.lock().keys().copied());
         for id in ids.into_iter().filter(|id| !inner.access.is_public(*id)) {
-            lock(all).remove(&id);
+            all.lock().remove(&id);
         }
-        lock(all).insert(public.page.id, Arc::clone(&rendered));
+        all.lock().insert(public.page.id, Arc::clone(&rendered));
         rendered
     }
 }
 
 impl Rendered {
     fn cached(&self, key: DocumentKey) -> Option<Arc<Document>> {
-        lock(&self.documents).get(&key).cloned()
+        self.documents.lock().get(&key).cloned()
     }
 
     /// Renders a document, unless it is cached. It blocks, and requires the page's lock.
@@ -221,7 +222,7 @@ impl Rendered {
     }
 
     fn store(&self, key: DocumentKey, document: Arc<Document>) -> Arc<Document> {
-        let mut all = lock(&self.documents);
+        let mut all = self.documents.lock();
         if all.len() >= DOCUMENTS_MAX {
             all.retain(|key, _| !matches!(key, DocumentKey::Notice(..)));
         }
@@ -246,8 +247,4 @@ impl Rendered {
         let uptime = days.map(|days| entry.uptime.daily.uptime(days));
         badge::badge(entry, Texts::of(self.one.page.language), uptime)
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,8 +4,9 @@
 //! its result, so a visitor who disconnects neither cancels nor repeats it.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::task::{JoinError, spawn_blocking};
 use vigilmon_common::id::StatusPageId;
@@ -57,7 +58,7 @@ impl Workers {
     }
 
     fn lock_of(&self, page: StatusPageId) -> Arc<PageLock> {
-        let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locks = self.locks.lock();
         if let Some(lock) = locks.get(&page).and_then(Weak::upgrade) {
             return lock;
         }

@@ -3,10 +3,10 @@
 //!
 //! A result reports no unanswered addresses, because a lookup that fails is inconclusive anyway.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use http::header::RETRY_AFTER;
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 use url::Url;
 use vigilmon_model::certificate::Expiry;
@@ -123,7 +123,11 @@ impl Rdap {
             truncated: false,
         };
         let bootstrap = Bootstrap::parse(&response, Time::EPOCH);
-        lock(&self.trusted.bootstrap.cached).record(bootstrap, Time::EPOCH);
+        self.trusted
+            .bootstrap
+            .cached
+            .lock()
+            .record(bootstrap, Time::EPOCH);
     }
 }
 
@@ -144,7 +148,7 @@ impl<T> Default for Entry<T> {
 
 impl<T: Resource> Entry<T> {
     fn has_response(&self) -> bool {
-        lock(&self.cached).current(now()).is_ok()
+        self.cached.lock().current(now()).is_ok()
     }
 }
 
@@ -158,7 +162,10 @@ impl Lookup<'_> {
                 spec.request(bootstrap.base_url(&spec.name)?)
             }
         };
-        let entry = lock(&cache.domains).get(&DomainSpec::cache_key(&request), now());
+        let entry = cache
+            .domains
+            .lock()
+            .get(&DomainSpec::cache_key(&request), now());
         let entry = entry.ok_or_else(cache_full)?;
         self.get(&entry, &request).await
     }
@@ -182,27 +189,27 @@ impl Lookup<'_> {
         entry: &Entry<T>,
         request: &HttpSpec,
     ) -> Result<Current<T>, LookupError> {
-        let is_due = || lock(&entry.cached).is_due(self.timeout, now());
+        let is_due = || entry.cached.lock().is_due(self.timeout, now());
         let mut was_requested = false;
         if is_due()
             && let Ok(_in_flight) = timeout_at(self.deadline, entry.in_flight.lock()).await
             && is_due()
         {
             let server = request.url.origin().ascii_serialization();
-            let limit = lock(&self.cache.limits).get(&server, now());
+            let limit = self.cache.limits.lock().get(&server, now());
             let limit = limit.ok_or_else(cache_full)?;
-            let paused = lock(&limit).error(T::SERVER, now());
+            let paused = limit.lock().error(T::SERVER, now());
             was_requested = paused.is_none();
             let result = match paused {
                 Some(error) => Err(error),
                 None => self.request(entry, request).await.inspect_err(|error| {
                     tracing::warn!(url = %request.url, reason = %error.reason, "domain lookup failed");
-                    lock(&limit).record(error, now());
+                    limit.lock().record(error, now());
                 }),
             };
-            lock(&entry.cached).record(result, now());
+            entry.cached.lock().record(result, now());
         }
-        let cached = lock(&entry.cached);
+        let cached = entry.cached.lock();
         match cached.current(now()) {
             Ok(current) if was_requested && current.stale_note.is_none() => Ok(current),
             Ok(current) => Ok(Current {
@@ -302,9 +309,4 @@ fn with_hint(outcome: Outcome, hint: String) -> CheckOutput {
 
 fn now() -> Time {
     SystemClock::shared().now()
-}
-
-/// Every change under these locks is a single assignment, so a poisoned value is still consistent.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,13 +2,14 @@
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hickory_proto::op::{Message, ResponseCode};
 use hickory_proto::rr::rdata::{A, CNAME, NS, TXT};
 use hickory_proto::rr::{RData, Record};
+use parking_lot::Mutex;
 use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::monitor::{DnsDraft, KindDraft};
 use vigilmon_model::outcome::{Outcome, ReasonCode};
@@ -262,7 +263,7 @@ async fn the_address_policy_applies_only_to_a_specified_server() {
     let queries = Arc::new(Mutex::new(0));
     let counted = Arc::clone(&queries);
     let server = name_server(move |question, _| {
-        *counted.lock().unwrap() += 1;
+        *counted.lock() += 1;
         vec![dns_response(question, ResponseCode::NoError, &[address(1)])]
     });
     let checker = with_system_server(server, AddressPolicy::default());
@@ -270,12 +271,12 @@ async fn the_address_policy_applies_only_to_a_specified_server() {
         .check_once(&spec(draft_for(server), TEST_TIMEOUT), TEST_TIMEOUT)
         .await;
     assert_eq!(inconclusive(&specified).0, ReasonCode::AddressDenied);
-    assert_eq!(*queries.lock().unwrap(), 0);
+    assert_eq!(*queries.lock(), 0);
     let system = checker
         .check_once(&spec(DnsDraft::default(), TEST_TIMEOUT), TEST_TIMEOUT)
         .await;
     assert_eq!(system.outcome, Outcome::Up);
-    assert_eq!(*queries.lock().unwrap(), 1);
+    assert_eq!(*queries.lock(), 1);
 }
 
 /// A server whose response has these CNAME records, each as owner and target.

@@ -2,11 +2,12 @@
 
 use std::io::Write;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::net::TcpSocket;
 use vigilmon_model::certificate::Expiry;
 use vigilmon_model::monitor::{DomainDraft, OptionsDraft};
@@ -37,14 +38,14 @@ impl Server {
         let requests = Arc::new(Mutex::new(Vec::new()));
         let recorded = Arc::clone(&requests);
         let (address, _) = serve_with(move |request| {
-            recorded.lock().unwrap().push(request.to_owned());
+            recorded.lock().push(request.to_owned());
             respond(request.split(' ').nth(1).unwrap_or_default())
         });
         Self { address, requests }
     }
 
     fn paths(&self) -> Vec<String> {
-        let requests = self.requests.lock().unwrap();
+        let requests = self.requests.lock();
         let path = |request: &String| request.split(' ').nth(1).unwrap().to_owned();
         requests.iter().map(path).collect()
     }
@@ -99,7 +100,7 @@ async fn concurrent_and_repeated_checks_share_one_request() {
         assert_eq!(checked.certificate.as_ref(), Some(&expiry));
     }
     assert_eq!(server.paths(), ["/rdap/domain/example.com"]);
-    let request = server.requests.lock().unwrap()[0].clone();
+    let request = server.requests.lock()[0].clone();
     assert!(
         header_of(&request, "accept")
             .unwrap()

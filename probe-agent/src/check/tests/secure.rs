@@ -1,9 +1,10 @@
 use std::assert_matches;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd,
 };
@@ -70,7 +71,6 @@ pub(super) fn serve_tls(config: ServerConfig) -> (SocketAddr, Arc<Mutex<Vec<bool
         }
         let kind = tls.handshake_kind();
         seen.lock()
-            .unwrap()
             .push(kind == Some(rustls::HandshakeKind::Resumed));
         let mut stream = rustls::StreamOwned::new(tls, stream);
         read_request(&mut stream);
@@ -112,7 +112,7 @@ async fn a_trusted_certificate_is_up_with_every_phase_and_a_full_handshake_each_
         let all = [p.dns, p.connect, p.tls, p.first_byte, p.transfer];
         assert!(all.iter().all(Option::is_some), "{p:?}");
     }
-    assert_eq!(*resumed.lock().unwrap(), [false, false]);
+    assert_eq!(*resumed.lock(), [false, false]);
 }
 
 #[tokio::test]

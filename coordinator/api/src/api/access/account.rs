@@ -3,8 +3,9 @@
 //! This module verifies passwords and codes, and applies the rate limits. The engine stores the
 //! accounts, and rejects a command if the credentials changed while they were being verified.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use vigilmon_common::account::{Account, Email, MemberRole};
 use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::sign_in::mail_limit::MailLimit;
@@ -99,11 +100,7 @@ impl AccountAccess {
 
     /// Forgets the failed attempts of a user who has completed a sign-in.
     fn reset_attempts(&self, email: &Email) {
-        self.limits().attempts.reset(email.as_str());
-    }
-
-    fn limits(&self) -> MutexGuard<'_, Limits> {
-        self.limits.lock().unwrap_or_else(PoisonError::into_inner)
+        self.limits.lock().attempts.reset(email.as_str());
     }
 
     fn metrics(&self) -> &HttpMetrics {

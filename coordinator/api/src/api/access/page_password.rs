@@ -5,10 +5,10 @@
 
 use std::collections::HashSet;
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
+use parking_lot::Mutex;
 use subtle::ConstantTimeEq;
 use vigilmon_common::sign_in::password::Password;
 use vigilmon_common::sign_in::throttle::Throttle;
@@ -92,10 +92,11 @@ impl PagePasswordAccess {
         let entered = digest(&self.key, "password", password);
         let guess = digest(&self.key, "guess", &format!("{client}\0{password}"));
         let known = || {
-            if lock(&self.rejected).contains(&guess) {
+            if self.rejected.lock().contains(&guess) {
                 return Some(Err(Denial::WrongPassword));
             }
-            lock(&self.readers)
+            self.readers
+                .lock()
                 .check(&reader, &entered)
                 .then_some(Ok(()))
         };
@@ -113,14 +114,14 @@ impl PagePasswordAccess {
         }
         let verified = self.verify(turn, page, &throttle_key, password).await;
         if verified == Err(Denial::WrongPassword) {
-            let mut rejected = lock(&self.rejected);
+            let mut rejected = self.rejected.lock();
             if rejected.len() >= REJECTED_MAX {
                 rejected.clear();
             }
             rejected.insert(guess);
         }
         verified?;
-        if lock(&self.readers).insert(reader, entered) {
+        if self.readers.lock().insert(reader, entered) {
             self.metrics().page_password_evicted.inc();
         }
         Ok(())
@@ -128,7 +129,7 @@ impl PagePasswordAccess {
 
     /// A throttled client takes no place in the queue.
     async fn wait_for_turn(&self, client: &str) -> Result<Turn, Denial> {
-        let wait = lock(&self.attempts).wait(client, self.now());
+        let wait = self.attempts.lock().wait(client, self.now());
         if let Some(wait) = wait {
             return Err(self.throttled(wait));
         }
@@ -144,14 +145,14 @@ impl PagePasswordAccess {
         client: &str,
         password: &str,
     ) -> Result<(), Denial> {
-        let admitted = lock(&self.attempts).admit(client, false, self.now());
+        let admitted = self.attempts.lock().admit(client, false, self.now());
         admitted.map_err(|wait| self.throttled(wait))?;
         let verdict = turn.verify(Password::entered(password), Some(hash_of(page).to_owned()));
         if !verdict.await.ok_or_else(|| self.busy())? {
             return Err(Denial::WrongPassword);
         }
         // All visitors behind a reverse proxy are one client. Their typos must not add up forever.
-        lock(&self.attempts).reset(client);
+        self.attempts.lock().reset(client);
         Ok(())
     }
 
@@ -205,10 +206,6 @@ fn client_key(page: &StatusPage, address: IpAddr) -> String {
         IpAddr::V4(address) => IpAddr::V4(address),
     };
     format!("{}\0{}\0{network}", page.id, hash_of(page))
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

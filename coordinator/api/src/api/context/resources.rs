@@ -2,8 +2,9 @@
 //! Monitors and channels include their secrets, which callers must mask.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, RwLockReadGuard};
+use std::sync::Arc;
 
+use parking_lot::RwLockReadGuard;
 use vigilmon_common::dependency::Graph;
 use vigilmon_common::fleet::pending::DefaultRegions;
 use vigilmon_common::heartbeat::Heartbeat;
@@ -95,7 +96,7 @@ impl Resources<'_> {
 
     /// A project without resources, for the tests of pages. Each call leaks a directory.
     pub fn empty() -> Self {
-        let directory = Box::leak(Box::<std::sync::RwLock<Directory>>::default());
-        Self(directory.read().expect("a new lock is not poisoned"))
+        let directory = Box::leak(Box::<parking_lot::RwLock<Directory>>::default());
+        Self(directory.read())
     }
 }

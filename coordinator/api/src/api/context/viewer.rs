@@ -2,10 +2,11 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::{Arc, RwLockReadGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::RwLockReadGuard;
 use tokio::sync::watch;
 use vigilmon_common::cluster::CoordinatorRecord;
 use vigilmon_common::decide::{StatusNotes, View};

@@ -1,8 +1,9 @@
 //! The state that owners share about possible ancestors, and their requests to each other.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use vigilmon_common::decide::MonitorState;
 use vigilmon_common::id::{IncidentId, MonitorId};
@@ -80,24 +81,29 @@ impl Ancestors {
     }
 
     pub(super) fn get(&self, id: MonitorId) -> Published {
-        self.lock().published.get(&id).copied().unwrap_or_default()
+        self.0
+            .lock()
+            .published
+            .get(&id)
+            .copied()
+            .unwrap_or_default()
     }
 
     /// Keeps the monitor's latest incident if `incident` is `None`.
     pub(super) fn publish(&self, id: MonitorId, incident: Option<IncidentId>, verified: Verified) {
-        let mut shared = self.lock();
+        let mut shared = self.0.lock();
         let published = shared.published.entry(id).or_default();
         published.incident = incident.or(published.incident);
         published.verified = verified;
     }
 
     pub(in crate::engine) fn remove(&self, id: MonitorId) {
-        self.lock().published.remove(&id);
+        self.0.lock().published.remove(&id);
     }
 
     /// Makes all owners evaluate their dependents.
     pub(super) fn wake(&self) {
-        for inbox in &mut self.lock().inboxes {
+        for inbox in &mut self.0.lock().inboxes {
             inbox.has_changes = true;
             inbox.wake.notify_one();
         }
@@ -105,7 +111,7 @@ impl Ancestors {
 
     /// Requests checks of a monitor that start at `since` or later.
     pub(super) fn request(&self, id: MonitorId, since: Time) {
-        for inbox in &mut self.lock().inboxes {
+        for inbox in &mut self.0.lock().inboxes {
             let known = inbox.requests.entry(id).or_insert(since);
             *known = since.max(*known);
             inbox.wake.notify_one();
@@ -114,17 +120,13 @@ impl Ancestors {
 
     /// Adds an owner. Returns its inbox index and wake-up signal.
     pub(super) fn register(&self) -> (usize, Arc<Notify>) {
-        let (mut shared, inbox) = (self.lock(), Inbox::default());
+        let (mut shared, inbox) = (self.0.lock(), Inbox::default());
         let registered = (shared.inboxes.len(), Arc::clone(&inbox.wake));
         shared.inboxes.push(inbox);
         registered
     }
 
     pub(super) fn with_inbox<T>(&self, number: usize, take: impl FnOnce(&mut Inbox) -> T) -> T {
-        take(&mut self.lock().inboxes[number])
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Shared> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        take(&mut self.0.lock().inboxes[number])
     }
 }

@@ -4,8 +4,9 @@
 //! installation without other projects is empty.
 
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use vigilmon_common::id::{ChannelId, MonitorId, ProjectId, StatusPageId};
 use vigilmon_common::name::Region;
 
@@ -37,12 +38,12 @@ pub(crate) struct Index(Arc<RwLock<HashMap<Key, ProjectId>>>);
 
 impl Index {
     pub(crate) fn get(&self, key: &Key) -> ProjectId {
-        let all = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.read();
         all.get(key).copied().unwrap_or_default()
     }
 
     pub(crate) fn remove_project(&self, project: ProjectId) {
-        let mut all = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.write();
         all.retain(|_, owner| *owner != project);
     }
 }
@@ -57,14 +58,14 @@ pub(super) struct Entries {
 impl Entries {
     pub(super) fn add(&self, key: Key) {
         if !self.project.is_default() {
-            let mut all = self.index.0.write().unwrap_or_else(PoisonError::into_inner);
+            let mut all = self.index.0.write();
             all.insert(key, self.project);
         }
     }
 
     pub(super) fn remove(&self, key: &Key) {
         if !self.project.is_default() {
-            let mut all = self.index.0.write().unwrap_or_else(PoisonError::into_inner);
+            let mut all = self.index.0.write();
             all.remove(key);
         }
     }

@@ -4,8 +4,9 @@
 //! until a monitor or heartbeat changes.
 
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::matcher::label_texts;
 use vigilmon_common::name::has_labels;
@@ -50,11 +51,7 @@ impl Directory {
 
     /// The monitors and heartbeats that have all of `labels`.
     pub fn labeled(&self, labels: &HashMap<String, String>) -> Arc<Labeled> {
-        let mut cache = self
-            .labeled
-            .filters
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.labeled.filters.lock();
         if let Some(cached) = cache.iter().find(|it| it.labels == *labels) {
             return Arc::clone(cached);
         }

@@ -1,7 +1,5 @@
 //! Handle methods for incoming alerts and their key.
 
-use std::sync::PoisonError;
-
 use tokio::sync::oneshot;
 use vigilmon_common::incident::Incident;
 use vigilmon_common::incoming::{self, Loss, Request};
@@ -65,14 +63,12 @@ impl Handle {
     /// The time and result of the last request with the project's key since startup.
     #[must_use]
     pub fn last_incoming_request(&self) -> Option<(Time, Result<usize, String>)> {
-        let last = self.project.last_incoming_request.lock();
-        last.unwrap_or_else(PoisonError::into_inner).clone()
+        self.project.last_incoming_request.lock().clone()
     }
 
     /// Records the number of alerts in a request, or its error.
     pub fn set_last_incoming_request(&self, result: Result<usize, String>) {
-        let last = self.project.last_incoming_request.lock();
-        *last.unwrap_or_else(PoisonError::into_inner) = Some((self.context.clock.now(), result));
+        *self.project.last_incoming_request.lock() = Some((self.context.clock.now(), result));
     }
 
     /// See [`incoming::deadline`]. `None` for other incidents.

@@ -2,9 +2,10 @@
 //! one that contradicts a saved monitor's state triggers checks that do.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::MonitorSpec;
@@ -62,7 +63,7 @@ pub(crate) struct PendingChecks(Arc<Mutex<HashMap<u64, PendingCheck>>>);
 impl PendingChecks {
     /// Delivers a result to the waiting caller. Late results are dropped.
     pub(crate) fn complete(&self, nonce: u64, result: Result<CheckResult, Reason>) {
-        let waiting = self.lock().remove(&nonce);
+        let waiting = self.0.lock().remove(&nonce);
         if let Some(PendingCheck {
             region,
             agent,
@@ -85,10 +86,6 @@ impl PendingChecks {
             });
         }
     }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<u64, PendingCheck>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Handle {
@@ -108,7 +105,7 @@ impl Handle {
             }
             CheckTarget::Inline(draft) => (self.check_draft(&draft)?, None),
         };
-        if self.pending_checks.lock().len() + spec.regions.len() > PENDING_MAX {
+        if self.pending_checks.0.lock().len() + spec.regions.len() > PENDING_MAX {
             return Err(CommandError::Rejected {
                 message: format!(
                     "the limit of {PENDING_MAX} pending on-demand checks has been reached"
@@ -208,7 +205,7 @@ impl Handle {
             rows: rows.clone(),
             saved: saved.map(|id| (id, self.owners[owner_of(id, self.owners.len())].clone())),
         };
-        self.pending_checks.lock().insert(nonce, waiting);
+        self.pending_checks.0.lock().insert(nonce, waiting);
         let request = CheckNow {
             nonce,
             count: 1,
@@ -221,7 +218,7 @@ impl Handle {
         if self.context.dispatch.request_check(agent.0, request) {
             return Ok(nonce);
         }
-        self.pending_checks.lock().remove(&nonce);
+        self.pending_checks.0.lock().remove(&nonce);
         Err(Reason::new(
             ReasonCode::RegionLost,
             "the agent in this region disconnected",

@@ -4,8 +4,9 @@
 //! unapplied ping from before that time, so a deadline cannot overtake a ping with a slow body.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
@@ -17,7 +18,7 @@ pub(crate) struct InFlightPings(Arc<Mutex<HashMap<MonitorId, Vec<Time>>>>);
 impl InFlightPings {
     /// Registers a ping whose request headers were just read.
     pub(crate) fn begin(&self, heartbeat: MonitorId, clock: &SharedClock) -> InFlightPing {
-        let mut all = self.lock();
+        let mut all = self.0.lock();
         let at = clock.now();
         all.entry(heartbeat).or_default().push(at);
         drop(all);
@@ -31,18 +32,14 @@ impl InFlightPings {
     /// Whether the heartbeat has an unapplied ping that was read by `time`. Call this only after
     /// the clock has reached `time`.
     pub(crate) fn any_read_by(&self, heartbeat: MonitorId, time: Time) -> bool {
-        let all = self.lock();
+        let all = self.0.lock();
         let times = all.get(&heartbeat);
         times.is_some_and(|times| times.iter().any(|at| *at <= time))
     }
 
     /// The timestamp of the oldest unapplied ping.
     pub(crate) fn oldest(&self) -> Option<Time> {
-        self.lock().values().flatten().min().copied()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<MonitorId, Vec<Time>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().values().flatten().min().copied()
     }
 }
 
@@ -68,7 +65,7 @@ impl InFlightPing {
 
 impl Drop for InFlightPing {
     fn drop(&mut self) {
-        let mut all = self.all.lock();
+        let mut all = self.all.0.lock();
         let Some(times) = all.get_mut(&self.heartbeat) else {
             return;
         };
@@ -106,6 +103,6 @@ mod tests {
         assert_eq!(pings.oldest(), Some(at));
         drop(second);
         assert!(!pings.any_read_by(one, at));
-        assert!(pings.lock().is_empty());
+        assert!(pings.0.lock().is_empty());
     }
 }

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::id::Epoch;
 use vigilmon_common::notify::channel::ChannelKind;
@@ -27,7 +27,7 @@ struct FakeChannels {
 #[async_trait]
 impl Channels for FakeChannels {
     fn channel(&self, id: ChannelId) -> Option<Channel> {
-        self.channels.lock().unwrap().get(&id).cloned()
+        self.channels.lock().get(&id).cloned()
     }
 
     fn next_outbox_id(&self) -> u64 {
@@ -35,26 +35,23 @@ impl Channels for FakeChannels {
     }
 
     async fn disable(&self, id: ChannelId, reason: String) {
-        if let Some(channel) = self.channels.lock().unwrap().get_mut(&id) {
+        if let Some(channel) = self.channels.lock().get_mut(&id) {
             channel.disabled = Some(reason);
         }
-        self.reports.lock().unwrap().push("disable".to_owned());
+        self.reports.lock().push("disable".to_owned());
     }
 
     async fn failing(&self, _: ChannelId, failure: Option<String>) {
-        self.reports
-            .lock()
-            .unwrap()
-            .push(failure.unwrap_or_default());
+        self.reports.lock().push(failure.unwrap_or_default());
     }
 
     async fn reconfigured(&self, id: ChannelId) {
-        self.reconfigured.lock().unwrap().push(id);
+        self.reconfigured.lock().push(id);
     }
 
     async fn step_due(&self, entry: OutboxEntry) {
         let name = format!("step {}", entry.id);
-        self.reports.lock().unwrap().push(name);
+        self.reports.lock().push(name);
     }
 }
 
@@ -76,7 +73,6 @@ impl Fixture {
         fake_channels
             .channels
             .lock()
-            .unwrap()
             .extend(channels.into_iter().map(|c| (c.id, c)));
         put(&stores, &entries).await;
         let mut bench = Self {
@@ -144,7 +140,7 @@ impl Fixture {
     }
 
     fn reports(&self) -> Vec<String> {
-        self.channels.reports.lock().unwrap().clone()
+        self.channels.reports.lock().clone()
     }
 }
 
@@ -491,8 +487,5 @@ async fn a_saved_channel_is_reported_to_the_engine() {
     fixture.sender.channel_saved(channel_id(1));
     // The worker handles its events in order.
     fixture.sender.waiting(channel_id(1)).await.unwrap();
-    assert_eq!(
-        *fixture.channels.reconfigured.lock().unwrap(),
-        [channel_id(1)]
-    );
+    assert_eq!(*fixture.channels.reconfigured.lock(), [channel_id(1)]);
 }

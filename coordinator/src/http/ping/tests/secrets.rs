@@ -1,8 +1,9 @@
 //! Ping tokens must not appear in logs.
 
 use std::io::{self, Write};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tracing_subscriber::fmt::MakeWriter;
 use vigilmon_engine::engine::Actor;
 use vigilmon_store::token;
@@ -14,7 +15,7 @@ struct CapturedLog(Arc<Mutex<Vec<u8>>>);
 
 impl Write for CapturedLog {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().extend_from_slice(bytes);
+        self.0.lock().extend_from_slice(bytes);
         Ok(bytes.len())
     }
 
@@ -66,7 +67,7 @@ async fn no_token_is_logged_at_any_level() {
     client.build().unwrap().get(&url).send().await.unwrap();
     fixture.stop().await;
 
-    let log = String::from_utf8(captured.0.lock().unwrap().clone()).unwrap();
+    let log = String::from_utf8(captured.0.lock().clone()).unwrap();
     assert!(log.contains("TRACE"), "the log includes the TRACE level");
     for secret in [token.as_str(), key.as_str(), foreign] {
         // Ignore the test's own HTTP client, which logs its URLs.

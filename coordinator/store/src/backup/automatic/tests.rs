@@ -25,12 +25,12 @@ struct TestClock {
 
 impl Clock for TestClock {
     fn now(&self) -> Time {
-        Time::parse_rfc3339("2027-01-04T12:00:00Z").unwrap() + *self.elapsed.lock().unwrap()
+        Time::parse_rfc3339("2027-01-04T12:00:00Z").unwrap() + *self.elapsed.lock()
     }
 
     fn monotonic(&self) -> Duration {
-        let mut elapsed = self.elapsed.lock().unwrap();
-        *elapsed += *self.drift.lock().unwrap();
+        let mut elapsed = self.elapsed.lock();
+        *elapsed += *self.drift.lock();
         *elapsed
     }
 }
@@ -70,7 +70,7 @@ impl Fixture {
 
     /// Skips this time, and returns the cause if the latest attempt has then failed.
     async fn daily(&self, backups: &Arc<AutoBackups>, after: Duration) -> Option<String> {
-        *self.clock.elapsed.lock().unwrap() += after;
+        *self.clock.elapsed.lock() += after;
         backups
             .write_daily(&self.stores, async { Ok(self.clock.now()) })
             .await;
@@ -136,7 +136,7 @@ async fn a_small_disk_keeps_the_file_just_written_and_the_newest_other_daily_fil
     fs::create_dir(fixture.path("wednesday.backup")).unwrap();
 
     // After the clock is set back, the new file is the oldest.
-    *fixture.clock.elapsed.lock().unwrap() = Duration::ZERO;
+    *fixture.clock.elapsed.lock() = Duration::ZERO;
     let mut backups = fixture.restart(LITTLE).await;
     Arc::get_mut(&mut backups).unwrap().measure = small_disk::<5000>;
     assert_eq!(fixture.daily(&backups, Duration::ZERO).await, None);
@@ -277,7 +277,7 @@ async fn a_failed_backup_changes_no_file_and_is_retried_on_the_next_day() {
         ("other key", "not the key in use"),
         ("other copy", "differs"),
     ] {
-        *fixture.clock.elapsed.lock().unwrap() += DAY * 7;
+        *fixture.clock.elapsed.lock() += DAY * 7;
         let (mut before, mut min_free) = (fixture.files(), LITTLE);
         match fault {
             "high threshold" => min_free = MinFree::Bytes(u64::MAX),
@@ -310,7 +310,7 @@ async fn a_failed_backup_changes_no_file_and_is_retried_on_the_next_day() {
             min_free == LITTLE && !is_disk_small,
             "{next:?}"
         );
-        *fixture.clock.elapsed.lock().unwrap() += DAY * 6 - DAY / 24;
+        *fixture.clock.elapsed.lock() += DAY * 6 - DAY / 24;
     }
 }
 
@@ -357,7 +357,7 @@ async fn an_upgrade_without_a_backup_leaves_no_older_file_under_its_name() {
         expected.insert(PREVIOUS_UPGRADE.to_owned(), first);
         match fault {
             "killed" => fs::write(fixture.path(UPGRADE_PARTIAL), "x").unwrap(),
-            "slow" => *fixture.clock.drift.lock().unwrap() = UPGRADE_TIMEOUT * 2,
+            "slow" => *fixture.clock.drift.lock() = UPGRADE_TIMEOUT * 2,
             _ => {}
         }
         backups

@@ -4,9 +4,10 @@
 //! The secret must not be in that URL, so it waits here until the page takes it.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use vigilmon_common::time::Time;
 
 /// A browser follows a redirect immediately, so this only allows for a slow network.
@@ -58,7 +59,7 @@ impl<T> Handoff<T> {
     }
 
     fn unexpired(&self, now: Time) -> MutexGuard<'_, VecDeque<Entry<T>>> {
-        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.0.lock();
         entries.retain(|entry| entry.expires_at > now);
         entries
     }

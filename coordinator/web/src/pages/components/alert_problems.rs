@@ -3,12 +3,13 @@
 //! A diagnosis scans all monitors, so the overview waits for one only after a change in the dashboard.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::{self, Request};
 use axum::middleware::Next;
 use axum::response::Response;
+use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 use vigilmon_api::api::{self, Operator, RequiredRole, Viewer, diagnose};
 use vigilmon_common::id::ProjectId;
@@ -78,7 +79,7 @@ pub(crate) async fn track_changes(
         .map(|ctx| pages.alert_problems.cache(&ctx));
     let response = next.run(request).await;
     if let Some(cache) = cache {
-        cache.state().is_outdated = true;
+        cache.state.lock().is_outdated = true;
     }
     response
 }
@@ -87,13 +88,13 @@ impl AlertProblems {
     /// Waits briefly for a count that includes the changes made in the dashboard.
     pub(crate) async fn catch_up(&self, ctx: &Viewer) {
         let cache = self.cache(ctx);
-        if !is_shown(ctx) || !cache.state().is_outdated {
+        if !is_shown(ctx) || !cache.state.lock().is_outdated {
             return;
         }
         let refreshed = async {
             // A running diagnosis may have started before the change.
             let refreshing = Arc::clone(&cache.refreshing).lock_owned().await;
-            if cache.state().is_outdated {
+            if cache.state.lock().is_outdated {
                 cache.refresh(ctx.clone(), refreshing);
                 drop(cache.refreshing.lock().await);
             }
@@ -121,7 +122,7 @@ impl AlertProblems {
             return String::new();
         }
         let cache = self.cache(ctx);
-        let state = cache.state();
+        let state = cache.state.lock();
         format!("-{}-{}", state.count, u8::from(state.is_stale()))
     }
 
@@ -132,10 +133,10 @@ impl AlertProblems {
 
     fn cache(&self, ctx: &Viewer) -> Cache {
         let project = ctx.project_settings().id;
-        let mut projects = self.projects.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut projects = self.projects.lock();
         if !projects.contains_key(&project) {
             let is_recent = |age: &Stopwatch| age.elapsed() < AGE_MAX;
-            projects.retain(|_, it| it.state().age.as_ref().is_some_and(is_recent));
+            projects.retain(|_, it| it.state.lock().age.as_ref().is_some_and(is_recent));
         }
         projects.entry(project).or_default().clone()
     }
@@ -144,7 +145,7 @@ impl AlertProblems {
 impl Cache {
     /// Refreshes the count in the background if it is stale.
     fn count(&self, ctx: &Viewer) -> usize {
-        let state = self.state();
+        let state = self.state.lock();
         let (count, is_due) = (state.count, state.age.is_none() || state.is_stale());
         drop(state);
         if is_due && let Ok(refreshing) = Arc::clone(&self.refreshing).try_lock_owned() {
@@ -154,13 +155,13 @@ impl Cache {
     }
 
     fn start_diagnosis(&self) -> impl FnOnce(&[Finding]) + use<> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.diagnosis += 1;
         state.is_outdated = false;
         state.age = Some(Stopwatch::start());
         let (cache, diagnosis) = (self.clone(), state.diagnosis);
         move |findings: &[Finding]| {
-            let mut state = cache.state();
+            let mut state = cache.state.lock();
             if diagnosis > state.recorded {
                 state.recorded = diagnosis;
                 state.count = findings
@@ -182,10 +183,6 @@ impl Cache {
             }
             drop(refreshing);
         });
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

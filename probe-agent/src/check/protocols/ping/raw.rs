@@ -7,8 +7,9 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::io;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use socket2::{Domain, Type};
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
@@ -60,7 +61,7 @@ impl RawSocket {
         let (sender, responses) = mpsc::channel(UNREAD_MAX);
         loop {
             let key = (ip, u16::from_be_bytes(random::bytes()));
-            if let Entry::Vacant(entry) = self.shared.checks().entry(key) {
+            if let Entry::Vacant(entry) = self.shared.checks.lock().entry(key) {
                 entry.insert(sender);
                 return Subscription {
                     raw: self,
@@ -77,15 +78,14 @@ impl Shared {
         loop {
             // An error, such as a lack of memory, affects only one packet.
             if let Ok(response) = socket::receive(&self.socket).await
-                && let Some(check) = self.checks().get(&(response.target, response.identifier))
+                && let Some(check) = self
+                    .checks
+                    .lock()
+                    .get(&(response.target, response.identifier))
             {
                 let _ = check.try_send(response);
             }
         }
-    }
-
-    fn checks(&self) -> MutexGuard<'_, HashMap<Key, mpsc::Sender<Response>>> {
-        self.checks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -119,7 +119,7 @@ impl Subscription<'_> {
 
 impl Drop for Subscription<'_> {
     fn drop(&mut self) {
-        self.raw.shared.checks().remove(&self.key);
+        self.raw.shared.checks.lock().remove(&self.key);
     }
 }
 

@@ -5,12 +5,13 @@
 //! waits for the earlier servers, which may be slow or restarting.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use hickory_proto::rr::{Name, RecordType};
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use vigilmon_runtime::clock;
 
@@ -95,7 +96,7 @@ impl<'a> Lookup<'a> {
     /// Until when a server delays the negative answers of later ones. A silent server does so once
     /// per lookup, and one that has responded does so for each search domain.
     fn awaited_until(&self, server: usize, record: RecordType) -> Instant {
-        let sent = self.sent();
+        let sent = self.sent.lock();
         let mut answered = sent.iter().filter(|(_, (_, it))| it.found.peek().is_some());
         let limit = self.time_limit * 3 / 4;
         match answered.any(|(key, _)| (key.0, key.1) == (server, record)) {
@@ -105,12 +106,15 @@ impl<'a> Lookup<'a> {
     }
 
     pub(super) fn has_queried(&self, name: &Name) -> bool {
-        self.sent().keys().any(|(_, _, queried)| queried == name)
+        self.sent
+            .lock()
+            .keys()
+            .any(|(_, _, queried)| queried == name)
     }
 
     /// The start and the result of each completed address query.
     pub(super) fn results(&self) -> (Vec<Instant>, Vec<Found>) {
-        let sent = self.sent();
+        let sent = self.sent.lock();
         let queries = sent.iter().filter(|((_, _, name), _)| !name.is_root());
         let results = queries.filter_map(|(_, (at, it))| Some((*at, it.found.peek()?.clone())));
         results.unzip()
@@ -119,10 +123,6 @@ impl<'a> Lookup<'a> {
     fn send(&self, index: usize, name: &Name, record: RecordType) -> (Instant, Arc<Query>) {
         let (key, server) = ((index, record, name.clone()), &self.config.servers[index]);
         let start = || (clock::tokio_now(), server.query(name, record));
-        self.sent().entry(key).or_insert_with(start).clone()
-    }
-
-    fn sent(&self) -> MutexGuard<'_, Sent> {
-        self.sent.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sent.lock().entry(key).or_insert_with(start).clone()
     }
 }

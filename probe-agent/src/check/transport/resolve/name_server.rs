@@ -3,13 +3,14 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
 use hickory_proto::op::{Message, ResponseCode};
 use hickory_proto::rr::{Name, RData, RecordType};
+use parking_lot::Mutex;
 use tokio::sync::SetOnce;
 use vigilmon_model::monitor::dns::Transport;
 use vigilmon_runtime::clock::Stopwatch;
@@ -65,7 +66,7 @@ impl NameServer {
 
     /// Creates a query, unless the same one has just started.
     pub(super) fn query(&self, name: &Name, record: RecordType) -> Arc<Query> {
-        let (age, joinable) = &mut *self.window.lock().unwrap_or_else(PoisonError::into_inner);
+        let (age, joinable) = &mut *self.window.lock();
         if age.elapsed() >= SHARING_WINDOW {
             (*age, *joinable) = (Stopwatch::start(), Joinable::new());
         }

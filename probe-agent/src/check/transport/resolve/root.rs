@@ -7,10 +7,10 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hickory_proto::op::ResponseCode;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use vigilmon_runtime::clock;
 
@@ -50,7 +50,7 @@ pub(super) struct Refusals(Mutex<HashMap<ResolverId, Instant>>);
 
 impl Refusals {
     pub(super) fn record(&self, resolver: ResolverId) {
-        let mut refused_at = self.lock();
+        let mut refused_at = self.0.lock();
         if refused_at.insert(resolver, clock::tokio_now()).is_none() {
             refused_at.retain(|_, at| is_recent(*at));
         }
@@ -60,13 +60,9 @@ impl Refusals {
     pub(super) fn is_working(&self, resolver: ResolverId, root: RootQuery) -> bool {
         match root {
             RootQuery::Answered => true,
-            RootQuery::Refused => !self.lock().get(&resolver).copied().is_some_and(is_recent),
+            RootQuery::Refused => !self.0.lock().get(&resolver).copied().is_some_and(is_recent),
             RootQuery::Failed => false,
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<ResolverId, Instant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -92,6 +88,6 @@ mod tests {
         tokio::time::advance(REFUSAL_WINDOW).await;
         assert!(refusals.is_working(system, RootQuery::Refused));
         refusals.record(custom);
-        assert_eq!(refusals.lock().len(), 1);
+        assert_eq!(refusals.0.lock().len(), 1);
     }
 }

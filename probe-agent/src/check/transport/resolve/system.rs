@@ -6,10 +6,11 @@
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use hickory_proto::rr::Name;
+use parking_lot::Mutex;
 use resolv_conf::Config as ResolvConf;
 use tracing::{info, warn};
 use vigilmon_runtime::clock::Stopwatch;
@@ -83,7 +84,7 @@ impl System {
     /// The current configuration, reloaded if a file has changed.
     pub(super) async fn names(&self) -> Arc<DnsConfig> {
         let (source, versions) = {
-            let (names, since_poll) = &mut *self.lock();
+            let (names, since_poll) = &mut *self.0.lock();
             if since_poll.elapsed() < names.source.poll_interval {
                 return Arc::clone(names);
             }
@@ -98,13 +99,9 @@ impl System {
             read.warn_if_unusable();
             let servers = read.servers.len();
             info!(servers, "system DNS configuration changed");
-            self.lock().0 = Arc::new(read);
+            self.0.lock().0 = Arc::new(read);
         }
-        Arc::clone(&self.lock().0)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, (Arc<DnsConfig>, Stopwatch)> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        Arc::clone(&self.0.lock().0)
     }
 }
 

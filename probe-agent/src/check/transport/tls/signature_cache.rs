@@ -7,9 +7,9 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::{PoisonError, RwLock};
 
 use aws_lc_rs::{digest, rand};
+use parking_lot::RwLock;
 use rustls::crypto::GetRandomFailed;
 use rustls_pki_types::{AlgorithmIdentifier, InvalidSignature, SignatureVerificationAlgorithm};
 
@@ -53,14 +53,14 @@ impl SignatureCache {
     }
 
     fn contains(&self, digest: u128) -> bool {
-        let digests = self.digests.read().unwrap_or_else(PoisonError::into_inner);
+        let digests = self.digests.read();
         digests.contains(&digest)
     }
 
     /// A full cache evicts the next digest, which is a random one. Checks repeat in a cycle, so
     /// evicting the oldest entry would cause a miss on every check.
     fn insert(&self, digest: u128) {
-        let mut digests = self.digests.write().unwrap_or_else(PoisonError::into_inner);
+        let mut digests = self.digests.write();
         if digests.len() >= self.capacity
             && let Some(&next) = digests.range(digest..).next().or(digests.first())
         {
@@ -174,6 +174,6 @@ mod tests {
         };
         let hits = [(); 10].map(|()| hits_in_a_cycle());
         assert!(hits[1..].iter().all(|hits| *hits > 500), "{hits:?}");
-        assert_eq!(cache.digests.read().unwrap().len(), 1000);
+        assert_eq!(cache.digests.read().len(), 1000);
     }
 }

@@ -1,8 +1,8 @@
 //! Access tokens: parses the response of a token endpoint, and caches the token of one monitor.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::redact::Secret;
@@ -110,14 +110,14 @@ impl TokenCache {
     /// The token, unless it is due for renewal.
     #[must_use]
     pub fn get(&self, now: Duration) -> Option<Secret> {
-        let cached = self.lock();
+        let cached = self.0.lock();
         let fresh = cached.as_ref().filter(|cached| now < cached.until);
         fresh.map(|cached| cached.token.clone())
     }
 
     /// Replaces the token with one that was requested at `requested_at`.
     pub fn store(&self, token: &AccessToken, requested_at: Duration) {
-        *self.lock() = Some(Cached {
+        *self.0.lock() = Some(Cached {
             token: token.value.clone(),
             until: requested_at.saturating_add(token.reuse_for),
             refresh_suppressed_until: Duration::ZERO,
@@ -126,25 +126,22 @@ impl TokenCache {
 
     /// Removes a token that the target rejected, unless a concurrent check has replaced it.
     pub fn discard(&self, rejected: &Secret) {
-        self.lock().take_if(|cached| cached.token == *rejected);
+        self.0.lock().take_if(|cached| cached.token == *rejected);
     }
 
     /// Prevents a 403 from replacing the token before `until`. See [`Self::is_refresh_suppressed`].
     pub fn suppress_refresh_until(&self, until: Duration) {
-        if let Some(cached) = &mut *self.lock() {
+        if let Some(cached) = &mut *self.0.lock() {
             cached.refresh_suppressed_until = until;
         }
     }
 
     #[must_use]
     pub fn is_refresh_suppressed(&self, now: Duration) -> bool {
-        self.lock()
+        self.0
+            .lock()
             .as_ref()
             .is_some_and(|it| now < it.refresh_suppressed_until)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Cached>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

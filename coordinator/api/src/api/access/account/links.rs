@@ -61,14 +61,14 @@ impl AccountAccess {
         match request {
             LinkRequest::SignUp => {
                 if self.admit_sign_up(&email)? && account.is_none() {
-                    let on_failure = move || access.limits().sign_ups.record_failure(&key);
+                    let on_failure = move || access.limits.lock().sign_ups.record_failure(&key);
                     mailer.send_sign_up_link(email, on_failure);
                 }
             }
             LinkRequest::PasswordReset => {
                 let qualifies = account.is_some_and(|it| self.offers_reset(&it, has_sso));
-                if qualifies && self.limits().resets.admit(&key, now) {
-                    let on_failure = move || access.limits().resets.record_failure(&key);
+                if qualifies && self.limits.lock().resets.admit(&key, now) {
+                    let on_failure = move || access.limits.lock().resets.record_failure(&key);
                     mailer.send_reset_link(email, on_failure);
                 }
             }
@@ -78,7 +78,7 @@ impl AccountAccess {
 
     /// Counts a sign-up, and returns whether the address may receive another email.
     fn admit_sign_up(&self, email: &Email) -> Result<bool, Rejection> {
-        let (mut limits, now) = (self.limits(), self.now());
+        let (mut limits, now) = (self.limits.lock(), self.now());
         if let Some(wait) = limits.sign_ups.total_exhausted_for(now) {
             self.metrics().sign_in_mail_limited.inc();
             return Err(Rejection::TooManySignUps(wait));

@@ -72,6 +72,9 @@ impl AccountAccess {
     }
 
     fn refund_attempt(&self, user: &SignedIn) {
-        self.limits().attempts.refund(user.account.email.as_str());
+        self.limits
+            .lock()
+            .attempts
+            .refund(user.account.email.as_str());
     }
 }

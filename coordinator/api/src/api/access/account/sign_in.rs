@@ -33,7 +33,7 @@ impl AccountAccess {
         let is_correct = attempt.await?;
         let account = account.filter(|_| is_correct);
         let account = account.ok_or(Rejection::WrongCredentials)?;
-        self.limits().attempts.refund(address);
+        self.limits.lock().attempts.refund(address);
         self.after_password(&account).await
     }
 
@@ -68,7 +68,7 @@ impl AccountAccess {
         let stored = account.and_then(|account| account.password_hash.clone());
         let verdict = ticket.verify(Password::entered(password), stored).await;
         verdict.ok_or_else(|| {
-            self.limits().attempts.refund(address);
+            self.limits.lock().attempts.refund(address);
             self.busy()
         })
     }
@@ -88,7 +88,7 @@ impl AccountAccess {
 
     fn count_attempt(&self, address: &str, has_account: bool) -> Result<(), Rejection> {
         // The clock is read under the lock, so that attempts are counted in order.
-        let mut limits = self.limits();
+        let mut limits = self.limits.lock();
         let admitted = limits.attempts.admit(address, has_account, self.now());
         admitted.map_err(|wait| {
             self.metrics().sign_in_throttled.inc();

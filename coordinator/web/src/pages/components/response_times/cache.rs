@@ -3,8 +3,9 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::time::Time;
 
@@ -23,7 +24,7 @@ pub(super) struct Cache(Arc<Mutex<Entries>>);
 
 impl Cache {
     pub(super) fn get(&self, key: Key, now: Time) -> Option<Card> {
-        let mut entries = self.lock();
+        let mut entries = self.0.lock();
         // This also drops entries from the future, in case the clock was set back.
         entries.retain(|_, (validity, _)| validity.contains(&now));
         entries.get(&key).map(|(_, card)| card.clone())
@@ -31,7 +32,7 @@ impl Cache {
 
     /// Adds a card. A full cache evicts its oldest one.
     pub(super) fn put(&self, key: Key, validity: Range<Time>, card: Card) {
-        let mut entries = self.lock();
+        let mut entries = self.0.lock();
         entries.insert(key, (validity, card));
         if entries.len() > CAPACITY
             && let Some((&oldest, _)) = entries.iter().min_by_key(|(_, (valid, _))| valid.start)
@@ -41,11 +42,7 @@ impl Cache {
     }
 
     pub(super) fn forget(&self, monitor: MonitorId) {
-        self.lock().retain(|(id, _), _| *id != monitor);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Entries> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().retain(|(id, _), _| *id != monitor);
     }
 }
 
