@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use vigilmon_tests::background::wait_for;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::programs::{self, Build};
 use vigilmon_tests::up::{Options, REGIONS, Up};
@@ -113,7 +114,7 @@ fn measure(size: &Size) -> Vec<(&'static str, f64)> {
             get(&up.url(path), "authorization", &format!("Bearer {token}"));
         }
         Get(path) => get(&up.url(path), "cookie", &cookie),
-        Run(line) => drop(cli.ok(&Vec::from_iter(line.split(' ')))),
+        Run(line) => drop(cli.ok(&words(line))),
         Doctor => assert!(cli.run(&["doctor"]).out.contains("incidents")),
     };
     let mut figures = vec![("start", start)];
@@ -146,7 +147,7 @@ fn create(size: &Size, options: &Options) -> Up {
         line.replace("labels: {", "labels: {env: prod, ")
     };
     installation::write_monitors(&up, (0..size.monitors).map(monitor));
-    cli.ok(&Vec::from_iter(installation::APPLY.split(' ')));
+    cli.ok(&words(installation::APPLY));
     let labels = |n: usize| match n {
         0 => json!({ "env": "prod" }),
         _ => json!({ "team": format!("t{}", n % installation::TEAMS) }),

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::cli::Cli;
+use crate::cli::{Cli, Done};
 
 /// Splits a line at whitespace. `''` is an empty argument.
 #[must_use]
@@ -10,6 +10,12 @@ pub fn words(line: &str) -> Vec<&str> {
     line.split_whitespace()
         .map(|word| if word == "''" { "" } else { word })
         .collect()
+}
+
+/// Runs a command, whatever its exit code.
+#[must_use]
+pub fn run(cli: &Cli, line: &str) -> Done {
+    cli.run(&words(line))
 }
 
 /// Runs a command that must succeed, and returns its output.
@@ -28,7 +34,7 @@ pub fn json(cli: &Cli, line: &str) -> Value {
 /// Runs a command that must fail with this exit code, and returns its error output.
 #[track_caller]
 pub fn fails(cli: &Cli, line: &str, code: i32) -> String {
-    let done = cli.run(&words(line));
+    let done = run(cli, line);
     assert_eq!(done.code, code, "{done:#?}");
     done.err
 }

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::command_line::words;
 use crate::process::{Plan, Process};
 use crate::receiver::{self, Receiver};
 use crate::target::{Behaviour, Target};
@@ -74,7 +75,7 @@ impl SharedPort {
             format!("channel add hook --webhook {hook} --secret {secret}"),
             format!("monitor add site --http {site} --every 1s --timeout 1s --regions eu"),
         ] {
-            cli.ok(&line.split(' ').collect::<Vec<_>>());
+            cli.ok(&words(&line));
         }
         target.wait_for_hits(&["eu"], 1, TIMEOUT);
         target.behave(Behaviour::status(503));
@@ -89,7 +90,7 @@ impl SharedPort {
     pub fn ordinary_token_fails(&self, error: &str) -> String {
         let address = &self.address;
         let add = format!("agent token add --region us --join --address {address}");
-        let token = self.up.cli().ok(&add.split(' ').collect::<Vec<_>>());
+        let token = self.up.cli().ok(&words(&add));
         let agent = self.start_agent(&token);
         wait::until(error, TIMEOUT, || {
             Some(agent.log()).filter(|log| log.contains(error))

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::shared_port::SharedPort;
@@ -55,7 +56,7 @@ fn caddy_obtains_certificates_only_for_the_domains_of_status_pages() {
         "status-page add b --title B --monitors job --host private.example.com \
          --password long-page-password",
     ] {
-        up.cli().ok(&line.split(' ').collect::<Vec<_>>());
+        up.cli().ok(&words(line));
     }
 
     let (reader, port) = (Reader::new(), ports::free());

@@ -2,6 +2,7 @@
 
 use vigilmon_tests::background::get;
 use vigilmon_tests::browser::Browser;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
@@ -14,7 +15,7 @@ fn an_outage_caused_by_an_edit_is_explained_annotated_and_excluded_from_uptime()
     site.behave(Behaviour::body("Welcome"));
     let up = Up::start(&Options::new());
     let cli = up.cli();
-    let run = |line: &str| cli.ok(&line.split(' ').collect::<Vec<_>>());
+    let run = |line: &str| cli.ok(&words(line));
     let url = site.url();
     run(&format!(
         "monitor add shop --http {url} --contains Welcome --every 1s --timeout 1s"

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::net::{TcpListener, TcpSocket};
 use vigilmon_tests::background;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::network::Network;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::visitor::Visitor;
@@ -30,7 +31,7 @@ fn a_blind_region_notifies_once_and_responses_that_it_receives_still_count() {
         options.args(&["--references", &reference.to_string()])
     });
     let add = format!("monitor add db --tcp {silent} --every 5s --timeout 1s --regions us-east");
-    fixture.cli.ok(&add.split(' ').collect::<Vec<_>>());
+    fixture.cli.ok(&words(&add));
     let site = Target::start();
     fixture.add_monitor("site", &site.url(), &["--regions", "us-east"]);
 

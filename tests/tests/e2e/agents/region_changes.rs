@@ -22,7 +22,7 @@ fn an_outage_is_notified_although_regions_without_agents_prevent_a_quorum() {
         "monitor add site --http {} --every 1s --regions us-east,vacant",
         target.url()
     );
-    let added = fixture.cli.run(&line.split(' ').collect::<Vec<_>>());
+    let added = fixture.cli.run(&words(&line));
     assert!(added.err.contains("cannot be reached"), "{added:#?}");
 
     let timeout = Duration::from_secs(20) + WAIT_TIMEOUT;
@@ -87,7 +87,7 @@ fn the_dashboard_warns_about_two_regions_before_the_second_is_added() {
 fn a_region_is_changed_in_the_selected_monitors_and_audited() {
     let fixture = Fixture::with_email();
     let target = Target::start();
-    let run = |line: &str| fixture.cli.run(&line.split(' ').collect::<Vec<_>>());
+    let run = |line: &str| fixture.cli.run(&words(line));
     let strict = ["--regions", "us-east,eu-west", "--quorum", "2"];
     fixture.add_monitor("strict", &target.url(), &strict);
     let single = ["--regions", "us-east", "--label", "team=web"];

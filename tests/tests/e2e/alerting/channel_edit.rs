@@ -1,6 +1,7 @@
 //! Tests of `vigilmon channel edit`.
 
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::run;
 use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::services::{
     CANARY, GROUP, Mock, SUPERGROUP, Services, TELEGRAM_TOKEN, pushover,
@@ -11,8 +12,7 @@ use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 /// Runs `vigilmon channel LINE`, in which `''` is an empty argument. Returns the exit code and all output.
 fn channel(cli: &Cli, line: &str) -> (i32, String) {
-    let words = line.split(' ').map(|word| word.trim_matches('\''));
-    let done = cli.run(&["channel"].into_iter().chain(words).collect::<Vec<_>>());
+    let done = run(cli, &format!("channel {line}"));
     let output = done.out + &done.err;
     assert!(!output.contains(CANARY), "{output}");
     (done.code, output)

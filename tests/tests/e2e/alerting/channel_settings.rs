@@ -74,7 +74,7 @@ fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restar
 fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart() {
     let (mut up, receiver) = (Up::start(&Options::new()), Receiver::start());
     let (cli, url) = (up.cli(), receiver.url("acme"));
-    let run = |line: &str| cli.run(&line.split(' ').collect::<Vec<_>>());
+    let run = |line: &str| cli.run(&words(line));
     let add = format!("channel add acme --webhook {url} --secret {SECRET} --report Monthly");
     let rejected = run(&format!("{add} --report-at 25:00 --report-target NaN")).err;
     assert!(

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use vigilmon_tests::cli::run_without_context;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::docs::blocks;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::visitor::Visitor;
@@ -197,7 +198,7 @@ fn advice_and_detection_time_are_printed_as_documented() {
         .skip(1)
     {
         let (command, shown) = example.split_once('\n').unwrap();
-        let done = fixture.cli.run(&command.split(' ').collect::<Vec<_>>());
+        let done = fixture.cli.run(&words(command));
         assert_eq!(done.out, "saved shop\n");
         assert_eq!(done.out + &done.err, shown);
     }

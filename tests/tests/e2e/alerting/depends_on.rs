@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use vigilmon_tests::background::get;
 use vigilmon_tests::cli::{Cli, Done};
+use vigilmon_tests::command_line::run;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -10,10 +11,6 @@ use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 use crate::form_client::{DashboardSession, value};
-
-fn run(cli: &Cli, line: &str) -> Done {
-    cli.run(&line.split(' ').collect::<Vec<_>>())
-}
 
 #[track_caller]
 fn ok(cli: &Cli, line: &str) -> Done {

@@ -1,6 +1,7 @@
 //! Pushover, Twilio and Jira Service Management.
 
 use serde_json::json;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::services::{CANARY, Mock, Received, jira, pushover, twilio};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -9,10 +10,6 @@ use vigilmon_tests::wait;
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
 use crate::form_client::DashboardSession;
 use crate::operations::secrets::assert_no_secret_in_directory;
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
 
 #[test]
 fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channel() {

@@ -5,6 +5,7 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 use vigilmon_common::time::Time;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
@@ -34,7 +35,7 @@ impl MaintenanceFixture {
     }
 
     fn ok(&self, line: &str) -> String {
-        self.up.cli().ok(&line.split(' ').collect::<Vec<_>>())
+        self.up.cli().ok(&words(line))
     }
 
     fn fail(&self, heartbeat: usize) {
@@ -131,7 +132,7 @@ fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
 fn moving_only_the_start_of_a_recurring_window_warns_about_its_length() {
     let fixture = MaintenanceFixture::start();
     let cli = fixture.up.cli();
-    let run = |line: &str| cli.run(&line.split(' ').collect::<Vec<_>>()).err;
+    let run = |line: &str| cli.run(&words(line)).err;
     run("maintenance add backup --monitor billing --at 02:00 --until 03:00 --every daily --tz UTC");
     let warning = run("maintenance edit backup --at 04:00");
     assert!(warning.contains("lasts 23h instead of 1h"), "{warning}");
@@ -142,7 +143,7 @@ fn moving_only_the_start_of_a_recurring_window_warns_about_its_length() {
 fn an_edit_moves_or_extends_a_window_and_does_not_change_the_past() {
     let fixture = MaintenanceFixture::start();
     let cli = fixture.up.cli();
-    let json = |line: &str| cli.json(&line.split(' ').collect::<Vec<_>>());
+    let json = |line: &str| cli.json(&words(line));
     let added = json(
         "maintenance add upgrade --monitor billing --at 2099-01-10T02:00 --for 1h \
          --tz Europe/Berlin --announce Upgrade",

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::ok;
 use vigilmon_tests::receiver::{self, Delivery, Receiver};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::Options;
@@ -13,13 +14,9 @@ use crate::heartbeats::{HeartbeatFixture, ping};
 const PAGER: &str = "pager";
 const MANAGER: &str = "manager";
 
-fn run(cli: &Cli, line: &str) -> String {
-    cli.ok(&line.split(' ').collect::<Vec<_>>())
-}
-
 fn add_channel(cli: &Cli, receiver: &Receiver, name: &str) {
     let (url, secret) = (receiver.url(name), receiver::SECRET);
-    run(
+    ok(
         cli,
         &format!("channel add {name} --webhook {url} --secret {secret}"),
     );
@@ -45,7 +42,7 @@ fn the_recovery_names_the_new_target_and_check_type() {
     fixture.wait_for("incident.opened", "shop");
     fixture.wait_for("incident.opened", "port");
 
-    run(
+    ok(
         &fixture.cli,
         &format!("monitor edit shop --http {}", new.url()),
     );
@@ -53,7 +50,7 @@ fn the_recovery_names_the_new_target_and_check_type() {
 
     let url = without_scheme(&new.url());
     let address = url.split('/').next().unwrap();
-    run(&fixture.cli, &format!("monitor edit port --tcp {address}"));
+    ok(&fixture.cli, &format!("monitor edit port --tcp {address}"));
     let resolved = fixture.wait_for("incident.resolved", "port");
     let monitor = &data(&resolved)["monitor"];
     assert_eq!(monitor["kind"], "tcp");
@@ -67,11 +64,11 @@ fn reminders_steps_and_held_notifications_have_the_current_reason_after_a_restar
     let (mut fixture, site) = (Fixture::with_email(), Target::start());
     add_channel(&fixture.cli, &fixture.receiver, PAGER);
     add_channel(&fixture.cli, &fixture.receiver, MANAGER);
-    run(
+    ok(
         &fixture.cli,
         "route add all --to hook,pager --then 1h=manager",
     );
-    run(
+    ok(
         &fixture.cli,
         "maintenance add quiet --channel pager --for 1h",
     );
@@ -88,8 +85,8 @@ fn reminders_steps_and_held_notifications_have_the_current_reason_after_a_restar
     assert!(shown.contains("First reason  502"), "{shown}");
 
     fixture.restart();
-    run(&fixture.cli, "route edit all --remind 1s --then 1s=manager");
-    run(&fixture.cli, "maintenance remove quiet");
+    ok(&fixture.cli, "route edit all --remind 1s --then 1s=manager");
+    ok(&fixture.cli, "maintenance remove quiet");
     for (channel, event) in [
         (HOOK, "incident.reminder"),
         (MANAGER, "incident.opened"),
@@ -107,9 +104,9 @@ fn raising_the_severity_notifies_new_routes_and_leaves_quiet_hours() {
     let (cli, receiver) = (&fixture.cli, &fixture.receiver);
     add_channel(cli, receiver, PAGER);
     add_channel(cli, receiver, MANAGER);
-    run(cli, "route add all --to hook,manager");
-    run(cli, "route add urgent --severity critical --to pager");
-    run(
+    ok(cli, "route add all --to hook,manager");
+    ok(cli, "route add urgent --severity critical --to pager");
+    ok(
         cli,
         "silence add --severity warning --channel manager --for 1h",
     );
@@ -117,14 +114,14 @@ fn raising_the_severity_notifies_new_routes_and_leaves_quiet_hours() {
     site.behave(Behaviour::status(500));
     let opened = fixture.wait_for("incident.opened", "shop");
 
-    run(cli, "monitor edit shop --severity critical --rename store");
+    ok(cli, "monitor edit shop --severity critical --rename store");
     for channel in [PAGER, MANAGER] {
         let delivery = wait_for(receiver, channel, "incident.opened");
         assert_eq!(delivery.monitor(), "store");
         assert_eq!(data(&delivery)["incident"]["severity"], "critical");
     }
-    run(cli, "route remove urgent");
-    run(cli, "monitor remove store");
+    ok(cli, "route remove urgent");
+    ok(cli, "monitor remove store");
     for channel in [HOOK, PAGER, MANAGER] {
         let resolved = wait_for(receiver, channel, "incident.resolved");
         assert_eq!(resolved.incident(), opened.incident());
@@ -137,8 +134,8 @@ fn a_heartbeat_incident_follows_new_failures_labels_and_channels() {
     let mut fixture = HeartbeatFixture::start();
     add_channel(&fixture.cli, &fixture.receiver, PAGER);
     add_channel(&fixture.cli, &fixture.receiver, MANAGER);
-    run(&fixture.cli, "route add all --to hook");
-    run(
+    ok(&fixture.cli, "route add all --to hook");
+    ok(
         &fixture.cli,
         "route add gold --label tier=gold --to pager --remind 1s",
     );
@@ -149,15 +146,15 @@ fn a_heartbeat_incident_follows_new_failures_labels_and_channels() {
     fixture.up.process().kill();
     fixture.up.start_again(&Options::coordinator());
 
-    run(&fixture.cli, "heartbeat edit export --label tier=gold");
+    ok(&fixture.cli, "heartbeat edit export --label tier=gold");
     for event in ["incident.opened", "incident.reminder"] {
         let delivery = wait_for(&fixture.receiver, PAGER, event);
         assert_eq!(data(&delivery)["reason"]["text"], "exit code 5");
         assert_eq!(data(&delivery)["monitor"]["labels"]["tier"], "gold");
     }
-    run(&fixture.cli, "heartbeat edit export --notify manager");
+    ok(&fixture.cli, "heartbeat edit export --notify manager");
     wait_for(&fixture.receiver, MANAGER, "incident.opened");
-    run(&fixture.cli, "heartbeat pause export");
+    ok(&fixture.cli, "heartbeat pause export");
     for channel in [HOOK, PAGER, MANAGER] {
         wait_for(&fixture.receiver, channel, "incident.resolved");
     }

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use vigilmon_common::time::Time;
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::up::Options;
 use vigilmon_tests::wait;
@@ -116,7 +117,7 @@ fn a_handoff_notifies_the_incoming_member_once_across_a_restart() {
 fn a_channel_with_a_current_or_future_override_is_not_reported_as_unused() {
     let fixture = HeartbeatFixture::start();
     let team = Team::create(&fixture.cli);
-    let run = |command: &str| fixture.cli.json(&Vec::from_iter(command.split(' ')));
+    let run = |command: &str| fixture.cli.json(&words(command));
     run(&format!(
         "channel add idle --webhook {}",
         team.0.url("idle")

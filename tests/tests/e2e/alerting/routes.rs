@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde_json::json;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::{command_line, receiver, wait};
@@ -98,7 +99,7 @@ fn one_route_sends_only_critical_incidents_to_webhook_and_email() {
 fn the_documented_monitor_of_redundant_servers_pages_only_when_all_fail() {
     // Checks every second would exceed the token's default rate limit.
     let fixture = Fixture::start_with(|options, _| options.args(&["--api-rate", "6000"]));
-    let run = |line: &str| fixture.cli.ok(&Vec::from_iter(line.split(' ')));
+    let run = |line: &str| fixture.cli.ok(&words(line));
     run(&format!("route add pager --severity critical --to {HOOK}"));
     let servers = [("ns1", Target::start()), ("ns2", Target::start())];
     for (name, server) in &servers {

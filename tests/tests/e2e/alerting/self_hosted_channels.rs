@@ -1,6 +1,7 @@
 //! Apprise, Gotify, Home Assistant, Signal and Google Chat against mocks, and Matrix against Synapse.
 
 use vigilmon_tests::cli::{Cli, Done};
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::services::{
     CANARY, Mock, apprise, google_chat, gotify, home_assistant, signal,
 };
@@ -16,7 +17,7 @@ const MARKUP: &str = "<users/all> @room {{ states }}";
 
 #[track_caller]
 fn run(cli: &Cli, line: &str) -> Done {
-    let done = cli.run(&line.split(' ').collect::<Vec<_>>());
+    let done = cli.run(&words(line));
     let output = [done.out.as_str(), &done.err].concat();
     assert!(!output.contains(CANARY), "{done:#?}");
     done

@@ -3,6 +3,7 @@
 use reqwest::Method;
 use vigilmon_tests::background::ask;
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::services::{
     CANARY, GROUP, PAGERDUTY_KEY, SUPERGROUP, Services, TELEGRAM_TOKEN,
 };
@@ -13,10 +14,6 @@ use vigilmon_tests::wait;
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 use crate::form_client::DashboardSession;
 use crate::operations::secrets::assert_no_secret_in_directory;
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
 
 /// Adds a channel for each service, named after its mock endpoint.
 fn add_all(cli: &Cli, services: &Services) {

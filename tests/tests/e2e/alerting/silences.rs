@@ -6,6 +6,7 @@ use std::time::SystemTime;
 
 use serde_json::Value;
 use vigilmon_common::time::Time;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
@@ -14,10 +15,6 @@ use vigilmon_tests::wait;
 use crate::fixture::{Fixture, HOOK, MAIL, WAIT_TIMEOUT};
 use crate::form_client::DashboardSession;
 use crate::heartbeats::{HeartbeatFixture, ping};
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
 
 /// Waits until the webhook's deliveries have this text.
 #[track_caller]

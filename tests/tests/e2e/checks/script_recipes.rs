@@ -7,6 +7,7 @@ use std::path::Path;
 use rustix::process::Signal;
 use tempfile::TempDir;
 use vigilmon_tests::agent::Agent;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::docs::{self, Reader};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Visitor};
@@ -107,7 +108,7 @@ fn a_stopping_agent_kills_its_scripts_and_reports_no_failure() {
     install(scripts.path(), "stubborn", stubborn);
     let mut agent = Agent::start_with(&fixture.up, "host", &[("VIGILMON_SCRIPTS", scripts.path())]);
     let add = "monitor add stubborn --script stubborn --regions host --every 5m --timeout 1m";
-    fixture.cli.ok(&add.split(' ').collect::<Vec<_>>());
+    fixture.cli.ok(&words(add));
     let temporary = wait::until("the script has started", WAIT_TIMEOUT, || {
         let line = fs::read_to_string(scripts.path().join("started")).ok()?;
         Some(line.strip_suffix('\n')?.to_owned())

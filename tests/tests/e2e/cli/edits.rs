@@ -1,16 +1,14 @@
 //! The CLI reports what an edit removes, and does not ignore empty or repeated flags silently.
 
 use vigilmon_tests::cli::{Cli, Done};
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 
 /// Runs a command line whose arguments contain no spaces. `''` is an empty argument.
 #[track_caller]
 pub(crate) fn run(cli: &Cli, line: &str, code: i32) -> Done {
-    let arguments = line
-        .split(' ')
-        .map(|word| if word == "''" { "" } else { word });
-    let done = cli.run(&arguments.collect::<Vec<_>>());
+    let done = cli.run(&words(line));
     assert_eq!(done.code, code, "{done:#?}");
     done
 }

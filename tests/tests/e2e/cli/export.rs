@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use vigilmon_tests::cli::Done;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::up::{Options, Up};
 
 mod every_key;
@@ -11,7 +12,7 @@ mod every_key;
 /// Runs a command whose arguments contain no spaces. It must succeed.
 #[track_caller]
 pub(crate) fn run(up: &Up, line: &str) -> Done {
-    let done = up.cli().run(&line.split_whitespace().collect::<Vec<_>>());
+    let done = up.cli().run(&words(line));
     assert_eq!(done.code, 0, "{done:#?}");
     done
 }

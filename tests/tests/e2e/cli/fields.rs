@@ -7,6 +7,7 @@ use std::path::Path;
 
 use http::HeaderMap;
 use serde_json::Value;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::docs::page;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::visitor::Visitor;
@@ -322,7 +323,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "demo break --region us-east",
         "demo fix",
     ] {
-        run(&line.split(' ').collect::<Vec<_>>());
+        run(&words(line));
     }
     let invitation = run(&["member", "invite", "dev@example.com", "--role", "editor"]);
     Visitor::join(&fixture.up, invitation["url"].as_str().unwrap());
@@ -334,7 +335,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "member remove dev@example.com",
         "user remove dev@example.com",
     ] {
-        run(&line.split(' ').collect::<Vec<_>>());
+        run(&words(line));
     }
     let job = fixture.cli.json(&["heartbeat", "show", "job"]);
     let ping = format!("{}/start?rid=1", job["ping_url"].as_str().unwrap());
@@ -346,7 +347,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "heartbeat pings job",
         "heartbeat body job 1",
     ] {
-        run(&line.split(' ').collect::<Vec<_>>());
+        run(&words(line));
     }
 
     target.behave(Behaviour::status(503));
@@ -420,7 +421,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "channel remove spare",
         "region remove sa-east",
     ] {
-        run(&line.split(' ').collect::<Vec<_>>());
+        run(&words(line));
     }
     // `doctor` exits with 1 if it finds a problem, such as a nearly full disk.
     let doctor = fixture.cli.run(&["doctor", "-o", "json"]);

@@ -1,5 +1,6 @@
 //! Times on the command line: offsets, `--tz`, and local time zones without an IANA name.
 
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::up::{Options, Up};
 
 use crate::cli::edits::run;
@@ -155,7 +156,7 @@ fn uptime_errors_use_the_requested_time_zone() {
         ),
     ] {
         let line = format!("uptime {period} --tz America/New_York");
-        let error = up.cli().run(&line.split(' ').collect::<Vec<_>>()).err;
+        let error = up.cli().run(&words(&line)).err;
         assert!(error.contains(expected), "{error}");
     }
 }

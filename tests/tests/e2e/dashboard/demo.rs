@@ -4,17 +4,13 @@ use std::collections::BTreeSet;
 
 use http::Method;
 use vigilmon_tests::background::{ask, get};
-use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::ok;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::WAIT_TIMEOUT;
-
-fn run(cli: &Cli, line: &str) -> String {
-    cli.ok(&line.split(' ').collect::<Vec<_>>())
-}
 
 fn wait_for_banner(up: &mut Up, page: &str) {
     let line = format!("Status page    {}\n", up.url(page));
@@ -46,11 +42,11 @@ fn the_demo_has_a_status_page_and_several_check_types_and_keeps_edits() {
     let state = get(&up.url("/demo/state")).unwrap().body;
     assert!(state.contains("\"status_page\":\"status/demo\""), "{state}");
 
-    run(
+    ok(
         &cli,
         "monitor edit demo-api --description Mine --label team=mine",
     );
-    run(&cli, "status-page edit demo --title Mine");
+    ok(&cli, "status-page edit demo --title Mine");
     up.stop();
     up.start_again(&options);
     let kept = monitors();
@@ -74,7 +70,7 @@ fn the_demo_completes_its_older_monitors_and_leaves_those_of_the_user_alone() {
         "heartbeat add demo-grpc --every 1h".to_owned(),
         "status-page add demo --title Own --monitors demo-port".to_owned(),
     ] {
-        run(&cli, &line);
+        ok(&cli, &line);
     }
     up.stop();
     up.start_again(&Options::new().args(&["--demo"]));
@@ -135,7 +131,7 @@ fn only_the_default_project_of_a_demo_has_the_demo_bar() {
         ["<aside id=\"demo\"", "demo-bar.js"].map(|part| page.contains(part))
     };
     let up = Up::start(&Options::new().args(&["--demo"]));
-    run(&up.cli(), "project add acme");
+    ok(&up.cli(), "project add acme");
     for (path, expected) in [
         ("/", true),
         ("/heartbeats/demo-job", true),

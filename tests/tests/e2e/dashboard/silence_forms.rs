@@ -3,6 +3,7 @@
 use http::{HeaderMap, header};
 use serde_json::{Value, json};
 use vigilmon_tests::background;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
@@ -135,7 +136,7 @@ fn maintenance_windows_are_scheduled_in_their_time_zone() {
 #[test]
 fn a_window_in_progress_is_extended_without_overwriting_a_concurrent_edit() {
     let (up, visitor) = start();
-    let cli = |line: &str| up.cli().json(&line.split(' ').collect::<Vec<_>>());
+    let cli = |line: &str| up.cli().json(&words(line));
     cli("channel add ops --webhook https://hooks.example.com/ops");
     let added = cli("maintenance add upgrade --channel ops --for 1h");
     let path = format!("/alerts/silences/{}/edit", added["id"].as_str().unwrap());

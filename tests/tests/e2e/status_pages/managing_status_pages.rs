@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 use vigilmon_tests::cli::Cli;
-use vigilmon_tests::command_line::ok;
+use vigilmon_tests::command_line::{ok, words};
 use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
@@ -230,10 +230,7 @@ fn posts_are_read_from_arguments_files_and_standard_input() {
 #[test]
 fn titled_notices_and_the_website_survive_edits_and_a_restart() {
     let (mut up, cli, _site) = start();
-    let run = |cli: &Cli, line: &str| {
-        let words: Vec<&str> = line.split(' ').collect();
-        cli.run(&[&["status-page"][..], &words[..]].concat())
-    };
+    let run = |cli: &Cli, line: &str| cli.run(&words(&format!("status-page {line}")));
     for (line, code, message) in [
         (
             "add acme --title Acme --monitors api --website javascript:x",

@@ -6,6 +6,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::Month;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::cluster::Cluster;
+use vigilmon_tests::command_line::ok;
 use vigilmon_tests::database::Database;
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::up::Options;
@@ -18,10 +19,6 @@ const HOUR: Duration = Duration::from_hours(1);
 
 fn now() -> Time {
     Time::EPOCH + wall_time(Instant::now())
-}
-
-fn run(cli: &Cli, line: &str) -> String {
-    cli.ok(&line.split(' ').collect::<Vec<_>>())
 }
 
 #[test]
@@ -42,18 +39,18 @@ fn a_monthly_report_arrives_once_with_the_figures_of_the_uptime_command() {
     let cli = cluster.nodes[0].cli();
     for (name, customer) in [("shop", "acme"), ("vault", "bank")] {
         let add = format!("heartbeat add {name} --every 1h --label customer={customer}");
-        let url = run(&cli, &add);
+        let url = ok(&cli, &add);
         let url = cluster.nodes[0].url(url[url.find("/ping/").unwrap()..].trim());
         assert_eq!(curl(&[&url]), "OK");
         assert_eq!(curl(&[&format!("{url}/fail")]), "OK");
     }
-    run(
+    ok(
         &cli,
         "channel add acme --email it@acme.example --report monthly --report-label customer=acme \
          --report-target 99.9 --report-only",
     );
     // Each daily report proves that the leader has also evaluated the earlier channel's schedule.
-    run(
+    ok(
         &cli,
         "channel add daily --email ops@example.com --report daily --report-only",
     );
@@ -84,7 +81,7 @@ fn a_monthly_report_arrives_once_with_the_figures_of_the_uptime_command() {
     let figures = cli.rows(&["uptime", "shop", "--month", &month.to_string()]);
     let percent = |key: &str| format!("{:.2}%", figures[0][key].as_f64().unwrap());
     let (uptime, coverage) = (percent("uptime_percent"), percent("coverage_percent"));
-    run(&cli, "channel test acme --report");
+    ok(&cli, "channel test acme --report");
     let mut mails = smtp.messages();
     mails.retain(|mail| mail.to == ["it@acme.example"]);
     assert_eq!(mails.len(), 2);

@@ -4,6 +4,7 @@ use std::fs;
 
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::ok;
 use vigilmon_tests::disk::SmallDisk;
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::receiver::{self, Delivery, Receiver};
@@ -34,7 +35,7 @@ impl DiskFixture {
         let up = Up::start_in(directory, &options);
         let (cli, receiver) = (up.cli().within(&disk.enter()), Receiver::start());
         let (url, secret) = (receiver.url(HOOK), receiver::SECRET);
-        run(
+        ok(
             &cli,
             &format!("channel add {HOOK} --webhook {url} --secret {secret}"),
         );
@@ -57,10 +58,6 @@ impl DiskFixture {
     }
 }
 
-fn run(cli: &Cli, command: &str) {
-    cli.ok(&command.split(' ').collect::<Vec<_>>());
-}
-
 fn system(delivery: &Delivery) -> String {
     delivery.body["data"]["system"].to_string()
 }
@@ -71,7 +68,7 @@ fn low_disk_space_alerts_again_after_an_acknowledgment_until_space_is_freed() {
     fixture.disk.occupy(SMALL_DISK_BYTES * 65 / 100);
     let opened = fixture.wait_for("system.opened");
     assert!(system(&opened).contains("almost full"), "{opened:?}");
-    run(&fixture.cli, &format!("incident ack {}", opened.incident()));
+    ok(&fixture.cli, &format!("incident ack {}", opened.incident()));
     fixture.disk.occupy(SMALL_DISK_BYTES * 28 / 100);
     let urgent = fixture
         .receiver
@@ -114,7 +111,7 @@ fn a_full_disk_is_notified_once_and_failures_are_listed_after_recovery() {
             site.url()
         ),
     ] {
-        run(&fixture.cli, &command);
+        ok(&fixture.cli, &command);
     }
     let wait_for_checks = || site.wait_for_hits(&["us-east"], 2, WAIT_TIMEOUT);
     wait_for_checks();

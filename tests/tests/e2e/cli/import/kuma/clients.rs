@@ -3,6 +3,7 @@
 use http::Method;
 use serde_json::{Value, json};
 use vigilmon_tests::background::{Answer, ask};
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
@@ -42,7 +43,7 @@ fn start(options: &Options) -> Up {
 }
 
 fn run(up: &Up, line: &str) {
-    up.cli().ok(&Vec::from_iter(line.split(' ')));
+    up.cli().ok(&words(line));
 }
 
 #[track_caller]
