@@ -18,6 +18,7 @@ use vigilmon_proto::v1::result_service_client::ResultServiceClient;
 use vigilmon_store::secret::SecretKey;
 use vigilmon_store::{Change, DataDir, RegionResult, ResultQuery};
 use vigilmon_tests::background::wait_for;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::up::{Options, REGIONS, Up};
 
 use crate::timing::median;
@@ -36,15 +37,7 @@ pub(crate) fn print() {
     for region in REGIONS {
         cli.ok(&["region", "add", region]);
     }
-    cli.ok(&[
-        "monitor",
-        "add",
-        "api",
-        "--tcp",
-        "127.0.0.1:9",
-        "--every",
-        "10s",
-    ]);
+    cli.ok(&words("monitor add api --tcp 127.0.0.1:9 --every 10s"));
     up.stop();
     let (since, reading) = wait_for(store_results(&up.data()));
     up.start_again(&options);

@@ -57,7 +57,7 @@ impl SharedPort {
         let cli = self.up.cli();
         let command = docs::blocks(PAGE, "sh").concat();
         let command = command.replace("mon.example.org:443", &self.address);
-        let added = cli.run(&command.split_whitespace().skip(1).collect::<Vec<_>>());
+        let added = cli.run(&words(&command)[1..]);
         assert!(
             added.code == 0 && !added.err.contains("loopback"),
             "{}",

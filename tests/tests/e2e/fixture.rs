@@ -5,6 +5,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use serde_json::Value;
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::mail::{Mail, MailServer};
 use vigilmon_tests::receiver::{self, Delivery, Receiver};
 use vigilmon_tests::target::Target;
@@ -62,15 +63,10 @@ impl Fixture {
         let receiver = Receiver::start();
         let cli = up.cli();
         let hook = receiver.url(HOOK);
-        cli.ok(&[
-            "channel",
-            "add",
-            HOOK,
-            "--webhook",
-            &hook,
-            "--secret",
-            receiver::SECRET,
-        ]);
+        cli.ok(&words(&format!(
+            "channel add {HOOK} --webhook {hook} --secret {}",
+            receiver::SECRET
+        )));
         if mail.is_some() {
             cli.ok(&["channel", "add", MAIL, "--email", ADDRESS]);
         }

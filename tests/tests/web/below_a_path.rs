@@ -7,6 +7,7 @@ use http::{HeaderMap, Method};
 use serde_json::json;
 use vigilmon_tests::background::{ask, get, post};
 use vigilmon_tests::browser::Browser;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{docs, ports, wait};
@@ -212,15 +213,7 @@ fn no_link_or_request_leaves_the_path_prefix() {
 
     let cli = fixture.up.cli();
     cli.ok(&["project", "add", "acme"]);
-    cli.ok(&[
-        "--project",
-        "acme",
-        "heartbeat",
-        "add",
-        "acme-job",
-        "--every",
-        "1h",
-    ]);
+    cli.ok(&words("--project acme heartbeat add acme-job --every 1h"));
     let titles = ["acme-job", "Edit acme-job"];
     let outside = crawl(&fixture, &browser, "/projects/acme", &titles);
     // The switcher's link to `default`, and the pages that belong to no project.

@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 
 use vigilmon_tests::background::get;
 use vigilmon_tests::browser::Browser;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -214,16 +215,9 @@ fn a_token_stays_visible_during_live_updates(fixture: &SignUpFixture, browser: &
     wait_for_text(browser, "#made-secret", "vtk_");
     assert_eq!(browser.accessibility_findings(), [""; 0]);
     let cli = fixture.up.cli();
-    cli.ok(&[
-        "--project",
-        "shop",
-        "token",
-        "add",
-        "--role",
-        "viewer",
-        "--label",
-        "second",
-    ]);
+    cli.ok(&words(
+        "--project shop token add --role viewer --label second",
+    ));
     cli.ok(&["--project", "shop", "monitor", "pause", "app"]);
     wait_for_text(browser, ".records", "second");
     assert!(browser.text("#made-secret").starts_with("vtk_"));

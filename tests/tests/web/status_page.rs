@@ -3,6 +3,7 @@
 use serde_json::json;
 use vigilmon_tests::background::get;
 use vigilmon_tests::browser::Browser;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
@@ -187,17 +188,9 @@ fn an_open_private_page_returns_to_the_form_when_the_password_changes() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
     cli.ok(&["heartbeat", "add", "job", "--every", "25h"]);
-    cli.ok(&[
-        "status-page",
-        "add",
-        "acme",
-        "--title",
-        "Acme",
-        "--monitors",
-        "job",
-        "--password",
-        "sésame",
-    ]);
+    cli.ok(&words(
+        "status-page add acme --title Acme --monitors job --password sésame",
+    ));
     let has_form = "document.getElementById('password') !== null";
     let browser = Browser::start();
     browser.open(&up.url("/status/acme"));
@@ -263,15 +256,7 @@ fn the_badge_and_the_summary_load_cross_origin() {
 fn open_page(up: &Up, language: &str) -> Browser {
     let cli = up.cli();
     cli.ok(&["heartbeat", "add", "job", "--every", "25h"]);
-    let page = [
-        "status-page",
-        "add",
-        "acme",
-        "--title",
-        "Acme",
-        "--monitors",
-        "Jobs/job",
-    ];
+    let page = words("status-page add acme --title Acme --monitors Jobs/job");
     cli.ok(&[&page[..], &["--language", language]].concat());
     let browser = Browser::start();
     browser.open(&up.url("/status/acme"));

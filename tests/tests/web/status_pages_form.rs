@@ -4,6 +4,7 @@
 use serde_json::json;
 use vigilmon_tests::background::get;
 use vigilmon_tests::browser::Browser;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
@@ -342,15 +343,7 @@ fn the_management_pages_and_the_navigation_fit_a_phone() {
     wait::until_true("the post is published", WAIT_TIMEOUT, || {
         browser.text(".posts").contains("See https")
     });
-    let job = [
-        "heartbeat",
-        "add",
-        "import",
-        "--every",
-        "1s",
-        "--grace",
-        "1s",
-    ];
+    let job = words("heartbeat add import --every 1s --grace 1s");
     let ping = up.cli().ok(&job);
     assert_eq!(get(ping.trim()).unwrap().status, 200);
     wait::until_true("the navigation shows one problem", WAIT_TIMEOUT, || {

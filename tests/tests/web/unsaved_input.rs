@@ -3,6 +3,7 @@
 use serde_json::json;
 use vigilmon_tests::background::get;
 use vigilmon_tests::browser::Browser;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
@@ -18,15 +19,8 @@ const TEXT: &str = "Half a sentence about";
 fn start() -> (Up, Browser, String) {
     let up = Up::start(&Options::new());
     let ping = up.cli().ok(&["heartbeat", "add", "job", "--every", "25h"]);
-    up.cli().ok(&[
-        "status-page",
-        "add",
-        "acme",
-        "--title",
-        "Acme",
-        "--monitors",
-        "job",
-    ]);
+    up.cli()
+        .ok(&words("status-page add acme --title Acme --monitors job"));
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     (up, browser, ping.trim().to_owned())

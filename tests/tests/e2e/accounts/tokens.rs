@@ -1,6 +1,7 @@
 //! Token roles, their attribution in the audit log, and region names.
 
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -183,15 +184,9 @@ fn a_region_shows_its_display_name_and_cannot_be_removed_while_in_use() {
         3
     );
 
-    cli.ok(&[
-        "monitor",
-        "add",
-        "site",
-        "--http",
-        "http://127.0.0.1:9/",
-        "--regions",
-        "eu-north",
-    ]);
+    cli.ok(&words(
+        "monitor add site --http http://127.0.0.1:9/ --regions eu-north",
+    ));
     let used = cli.run(&["region", "remove", "eu-north"]);
     assert_eq!(used.code, 1, "{used:#?}");
     assert!(used.err.contains("in use by monitor site"), "{used:#?}");

@@ -5,6 +5,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use tempfile::TempDir;
 use vigilmon_tests::agent::Agent;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::{programs, wait};
 
@@ -29,13 +30,7 @@ fn wait_for_log(process: &Process, text: &str) {
 #[test]
 fn all_invalid_agent_flags_are_reported_before_startup() {
     let directory = TempDir::with_prefix("vigilmon-agent-").unwrap();
-    let flags = [
-        "--coordinator=http://h",
-        "--region=EU",
-        "--name=p-1",
-        "--allow-net=fish",
-        "--checks=0",
-    ];
+    let flags = words("--coordinator=http://h --region=EU --name=p-1 --allow-net=fish --checks=0");
     let mut process = start(&directory, &flags, None);
     assert_eq!(process.wait(EXIT_TIMEOUT).code(), Some(2));
     let log = process.log();

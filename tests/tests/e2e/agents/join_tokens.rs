@@ -8,6 +8,7 @@ use vigilmon_common::join_token::JoinToken;
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::cluster::Cluster;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::database::Database;
 use vigilmon_tests::docs::{self, Reader};
 use vigilmon_tests::network::Network;
@@ -170,14 +171,7 @@ fn a_token_from_a_standby_lists_every_coordinator_and_survives_a_failover() {
 fn invalid_options_are_reported_together_and_create_nothing() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
-    let bad = [
-        "--address",
-        "0.0.0.0",
-        "--address",
-        "http://a.test",
-        "--name",
-        "a/b",
-    ];
+    let bad = words("--address 0.0.0.0 --address http://a.test --name a/b");
     let rejected = cli.run(&add(&[&["--join"], &bad[..]].concat()));
     assert_eq!((rejected.code, rejected.out.as_str()), (1, ""));
     for expected in [
@@ -194,13 +188,7 @@ fn invalid_options_are_reported_together_and_create_nothing() {
     assert!(cli.rows(&["agent", "token", "list"]).is_empty());
     assert!(cli.rows(&["region", "list"]).is_empty());
 
-    let good = [
-        "--join",
-        "--address",
-        "a.test,b.test:443",
-        "--address",
-        "fd00::1",
-    ];
+    let good = words("--join --address a.test,b.test:443 --address fd00::1");
     let port = up.grpc().replace("127.0.0.1", "");
     let expected = json!([
         format!("https://a.test{port}"),

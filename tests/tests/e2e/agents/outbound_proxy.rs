@@ -1,6 +1,7 @@
 //! Agents and notifications behind a real forward proxy.
 
 use vigilmon_tests::agent::Agent;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::process::Process;
 use vigilmon_tests::proxies::{PASSWORD, Proxy};
 use vigilmon_tests::receiver::{self, Receiver};
@@ -34,17 +35,9 @@ fn wait_for_log(process: &mut Process, text: &str) -> String {
 fn check_a_target(up: &Up) -> String {
     let target = Target::start();
     let url = target.url();
-    up.cli().ok(&[
-        "monitor",
-        "add",
-        "site",
-        "--http",
-        &url,
-        "--every",
-        "1s",
-        "--timeout",
-        "1s",
-    ]);
+    up.cli().ok(&words(&format!(
+        "monitor add site --http {url} --every 1s --timeout 1s"
+    )));
     target.wait_for_hits(&[REGION], 1, WAIT_TIMEOUT);
     url
 }

@@ -112,7 +112,7 @@ fn only_references_on_the_path_of_a_check_make_it_inconclusive() {
             &["env", &setting, "VIGILMON_ALLOW_NET=192.0.2.0/24"],
         );
         let outcomes = checks.map(|check| {
-            let flags: Vec<_> = check.split(' ').chain(["--timeout", "500ms"]).collect();
+            let flags = [words(check), vec!["--timeout", "500ms"]].concat();
             let (outcome, code, _) = machine.check(&flags);
             if code == "agent_blind" {
                 "blind".to_owned()

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use vigilmon_tests::agent::Agent;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
@@ -25,26 +26,13 @@ fn standalone_daemons_notify_an_outage_once_across_a_coordinator_crash() {
     let target = Target::start();
     let cli = coordinator.cli();
     let (hook, site) = (receiver.url(HOOK), target.url());
-    cli.ok(&[
-        "channel",
-        "add",
-        HOOK,
-        "--webhook",
-        &hook,
-        "--secret",
-        receiver::SECRET,
-    ]);
-    cli.ok(&[
-        "monitor",
-        "add",
-        "site",
-        "--http",
-        &site,
-        "--every",
-        "1s",
-        "--timeout",
-        "1s",
-    ]);
+    cli.ok(&words(&format!(
+        "channel add {HOOK} --webhook {hook} --secret {}",
+        receiver::SECRET
+    )));
+    cli.ok(&words(&format!(
+        "monitor add site --http {site} --every 1s --timeout 1s"
+    )));
     target.wait_for_hits(&REGIONS, 3, WAIT_TIMEOUT);
 
     target.behave(Behaviour::status(503));

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use vigilmon_tests::background::get;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -24,15 +25,9 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
     fixture.add_monitor("shop", &site.url(), &FLAGS);
     let job = ["heartbeat", "add", "job", "--every", "1h"];
     let ping = fixture.cli.ok(&[&job[..], &FLAGS].concat());
-    fixture.cli.ok(&[
-        "status-page",
-        "add",
-        "acme",
-        "--title",
-        "Acme",
-        "--monitors",
-        "shop,job",
-    ]);
+    fixture.cli.ok(&words(
+        "status-page add acme --title Acme --monitors shop,job",
+    ));
     site.behave(Behaviour::status(503));
     assert_eq!(get(&format!("{}/fail", ping.trim())).unwrap().status, 200);
 

@@ -1,7 +1,7 @@
 //! Tests of `vigilmon channel edit`.
 
 use vigilmon_tests::cli::Cli;
-use vigilmon_tests::command_line::run;
+use vigilmon_tests::command_line::{run, words};
 use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::services::{
     CANARY, GROUP, Mock, SUPERGROUP, Services, TELEGRAM_TOKEN, pushover,
@@ -39,15 +39,7 @@ fn an_edit_changes_only_what_is_given_and_a_new_host_needs_the_secrets_again() {
         &format!("add push {secrets} --url {url}/a --fallback spare"),
     );
 
-    let saved = cli.json(&[
-        "channel",
-        "edit",
-        "push",
-        "--priority",
-        "2",
-        "--tz",
-        "Asia/Tokyo",
-    ]);
+    let saved = cli.json(&words("channel edit push --priority 2 --tz Asia/Tokyo"));
     assert_eq!(saved, cli.json(&["channel", "show", "push"]));
     assert_eq!(
         [&saved["fallback"], &saved["time_zone"]],

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::tls_server::TlsServer;
@@ -65,15 +66,10 @@ fn a_different_status_is_shown_everywhere_and_outlives_the_incident_and_a_crash(
     let mut up = Up::start(&Options::new());
     let (cli, site) = (up.cli(), Target::start());
     fail_in_two_regions(&site);
-    cli.ok(&[
-        "monitor",
-        "add",
-        "site",
-        "--http",
-        &site.url(),
-        "--every",
-        EVERY,
-    ]);
+    cli.ok(&words(&format!(
+        "monitor add site --http {} --every {EVERY}",
+        site.url()
+    )));
     let incident = compared_incident(&cli, "site");
     let id = incident["id"].as_str().unwrap();
     assert_eq!(row(&incident, "status"), [("503", true), ("200", false)]);

@@ -108,15 +108,9 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
 #[test]
 fn a_region_that_fails_alone_notifies_once_and_hides_no_real_outage() {
     let mut fixture = Fixture::with_email();
-    fixture.cli.ok(&[
-        "route",
-        "add",
-        "all",
-        "--scope",
-        "global,regional",
-        "--to",
-        HOOK,
-    ]);
+    fixture.cli.ok(&words(&format!(
+        "route add all --scope global,regional --to {HOOK}"
+    )));
     let sites = Target::start();
     let place = without_scheme(&sites.url());
     let address = place.split('/').next().unwrap();
@@ -203,15 +197,10 @@ fn advice_and_detection_time_are_printed_as_documented() {
         assert_eq!(done.out + &done.err, shown);
     }
 
-    let added = fixture.cli.run(&[
-        "monitor",
-        "add",
-        "two",
-        "--http",
-        &site.url(),
-        "--regions",
-        "us-east,eu-west",
-    ]);
+    let added = fixture.cli.run(&words(&format!(
+        "monitor add two --http {} --regions us-east,eu-west",
+        site.url()
+    )));
     assert!(
         added
             .err

@@ -77,7 +77,7 @@ fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
     let fixture = MaintenanceFixture::start();
     let add =
         "maintenance add secret-name --monitor billing --for 1h --reason secret-reason --announce";
-    let add: Vec<_> = add.split(' ').chain(["New <b>database</b>"]).collect();
+    let add = [words(add), vec!["New <b>database</b>"]].concat();
     let window = fixture.up.cli().json(&add);
     let summary = fixture.summary();
     assert_eq!(summary["status"], "up");

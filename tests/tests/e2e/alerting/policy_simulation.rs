@@ -1,6 +1,7 @@
 //! `policy simulate` in the CLI, the REST API and the dashboard, on the results of real agents.
 
 use serde_json::{Value, json};
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -89,26 +90,13 @@ fn bad_input_is_rejected_like_an_edit_and_missing_results_are_reported() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
     cli.ok(&["region", "add", "eu-west"]);
-    cli.ok(&[
-        "monitor",
-        "add",
-        "api",
-        "--http",
-        &Target::start().url(),
-        "--quorum",
-        "1",
-    ]);
+    cli.ok(&words(&format!(
+        "monitor add api --http {} --quorum 1",
+        Target::start().url()
+    )));
     cli.ok(&["heartbeat", "add", "job", "--every", "1h"]);
 
-    let invalid = [
-        "api",
-        "--quorum",
-        "4",
-        "--failures",
-        "0",
-        "--successes",
-        "256",
-    ];
+    let invalid = words("api --quorum 4 --failures 0 --successes 256");
     let simulated = cli.run(&[&["policy", "simulate"], &invalid[..]].concat());
     let edited = cli.run(&[&["monitor", "edit"], &invalid[..]].concat());
     assert_eq!(

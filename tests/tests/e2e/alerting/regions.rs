@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::visitor::Visitor;
@@ -133,17 +134,9 @@ fn an_alert_does_not_wait_for_the_interval() {
     let fixture = Fixture::with_email();
     let target = Target::start();
     let url = target.url();
-    fixture.cli.ok(&[
-        "monitor",
-        "add",
-        "slow",
-        "--http",
-        &url,
-        "--every",
-        "30s",
-        "--timeout",
-        "2s",
-    ]);
+    fixture.cli.ok(&words(&format!(
+        "monitor add slow --http {url} --every 30s --timeout 2s"
+    )));
     fixture.wait_for_status("slow", "up");
 
     target.behave(Behaviour::status(503));

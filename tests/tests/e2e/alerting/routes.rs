@@ -404,15 +404,7 @@ fn every_way_to_save_a_route_warns_if_a_webhook_would_miss_a_widening() {
 #[test]
 fn an_edited_route_keeps_unspecified_fields() {
     let fixture = escalating("5m");
-    let edit = [
-        "route",
-        "edit",
-        "all",
-        "--severity",
-        "critical,warning",
-        "--rename",
-        "loud",
-    ];
+    let edit = words("route edit all --severity critical,warning --rename loud");
     fixture.cli.ok(&edit);
     let shown = fixture.cli.json(&["route", "show", "loud"]);
     assert_eq!(shown["severity"], json!(["critical", "warning"]));

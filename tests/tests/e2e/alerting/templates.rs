@@ -3,6 +3,7 @@
 use serde_json::Value;
 use vigilmon_tests::alertmanager::Alertmanager;
 use vigilmon_tests::background::get;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::docs::blocks;
 use vigilmon_tests::receiver::SECRET;
 use vigilmon_tests::services::CANARY;
@@ -141,15 +142,9 @@ fn a_template_that_overflows_the_stack_is_replaced_after_a_start_without_templat
     let (cli, receiver) = (fixture.up.cli(), &fixture.receiver);
     let (url, spare) = (receiver.url("push"), receiver.url("spare"));
     add(&fixture, "push", &url, template);
-    cli.ok(&[
-        "channel",
-        "add",
-        "spare",
-        "--webhook",
-        &spare,
-        "--secret",
-        SECRET,
-    ]);
+    cli.ok(&words(&format!(
+        "channel add spare --webhook {spare} --secret {SECRET}"
+    )));
     cli.ok(&["channel", "edit", "push", "--fallback", "spare"]);
     let settings = ["--label", "team=db", "--notify", "push"];
     fixture.add_monitor("db", &site.url(), &settings);

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use vigilmon_tests::authority::Authority;
-use vigilmon_tests::command_line::ok;
+use vigilmon_tests::command_line::{ok, words};
 use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::ports;
 use vigilmon_tests::target::{Behaviour, Target};
@@ -104,15 +104,9 @@ fn an_expiring_certificate_warns_once_across_a_restart() {
     let url = format!("https://localhost:{port}/");
     let trusting = ["--ip", "4", "--tls-ca", trusted.to_str().unwrap()];
     // The warning is less severe than an outage, so it matches no route.
-    fixture.cli.ok(&[
-        "route",
-        "add",
-        "outages",
-        "--severity",
-        "critical",
-        "--to",
-        "hook,mail",
-    ]);
+    fixture.cli.ok(&words(
+        "route add outages --severity critical --to hook,mail",
+    ));
     fixture.add_monitor("shop", &url, &trusting);
     let explained = fixture.cli.json(&["route", "explain", "shop"]);
     assert_eq!(
@@ -155,15 +149,9 @@ fn saving_a_route_lists_the_channels_and_warnings_that_it_leaves_out() {
         .cli
         .ok(&["channel", "add", "chat", "--webhook", &target.url()]);
     fixture.add_monitor("shop", &target.url(), &["--degraded-latency", "900ms"]);
-    let saved = fixture.cli.run(&[
-        "route",
-        "add",
-        "outages",
-        "--severity",
-        "critical",
-        "--to",
-        HOOK,
-    ]);
+    let saved = fixture.cli.run(&words(&format!(
+        "route add outages --severity critical --to {HOOK}"
+    )));
     let doctor = fixture.cli.run(&["doctor"]);
     for gap in [
         "no route sends alerts to chat",
@@ -230,14 +218,7 @@ fn a_much_slower_response_reaches_the_channel_of_a_slow_one() {
         cli,
         &format!("route add rest --severity warning,info --to {HOOK}"),
     );
-    let silence = cli.json(&[
-        "silence",
-        "add",
-        "--severity",
-        "warning,info",
-        "--for",
-        "1h",
-    ]);
+    let silence = cli.json(&words("silence add --severity warning,info --for 1h"));
     let flags = "--every 2s --timeout 2s --degraded-latency 100ms,900ms";
     respond_after(200);
     ok(

@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::Value;
 use tempfile::TempDir;
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::dnsmasq::Dnsmasq;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
@@ -257,21 +258,10 @@ fn a_monitor_from_a_file_detects_a_changed_record() {
 #[test]
 fn invalid_dns_settings_are_reported_together_with_field_and_fix() {
     let up = up();
-    let bad = [
-        "monitor",
-        "add",
-        "bad",
-        "--dns",
-        "example.com:53",
-        "--record",
-        "ANY",
-        "--server",
-        "tls://ns1.example.com",
-        "--rcode",
-        "NOPE",
-        "--packets",
-        "3",
-    ];
+    let bad = words(
+        "monitor add bad --dns example.com:53 --record ANY --server tls://ns1.example.com \
+         --rcode NOPE --packets 3",
+    );
     let rejected = up.cli().run(&bad);
     assert_ne!(rejected.code, 0);
     for part in ["--dns", "--record", "--server", "--rcode", "--packets"] {

@@ -161,14 +161,10 @@ fn an_agent_without_scripts_declines_the_monitor_and_runs_the_others() {
     let _agent = Agent::start(&up, "lab");
     let (cli, target) = (up.cli(), Target::start());
     cli.ok(&words("monitor add disk --script say --regions lab"));
-    cli.ok(&[
-        "monitor",
-        "add",
-        "site",
-        "--every=1s",
-        "--http",
-        &target.url(),
-    ]);
+    cli.ok(&words(&format!(
+        "monitor add site --every=1s --http {}",
+        target.url()
+    )));
     target.wait_for_hits(&["lab"], 2, WAIT_TIMEOUT);
     wait_for_output(&cli, "monitor show disk -o json", "agent_capability");
     wait_for_output(&cli, "monitor check disk", "--scripts");

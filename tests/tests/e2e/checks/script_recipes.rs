@@ -56,8 +56,7 @@ fn the_disk_recipe_alerts_with_the_text_of_the_plugin() {
         &[("VIGILMON_SCRIPTS", scripts.path())],
     );
     let add = documented("sh", "monitor add");
-    let add: Vec<_> = add.split_whitespace().skip(1).collect();
-    fixture.cli.ok(&[&add[..], &["--every", "1s"]].concat());
+    fixture.cli.ok(&words(&format!("{add} --every 1s"))[1..]);
     fixture.wait_for_status("db-disk", "up");
 
     with_limits("-w 100% -c 100%");

@@ -2,6 +2,7 @@
 
 use vigilmon_store::FORMAT;
 use vigilmon_tests::cli::run_without_context;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
@@ -211,15 +212,9 @@ fn tables_fit_eighty_columns_and_routes_list_their_channels() {
     let fixture = Fixture::with_email();
     let target = Target::start();
     fixture.add_monitor("a-monitor-with-quite-a-long-name", &target.url(), &[]);
-    fixture.cli.ok(&[
-        "route",
-        "add",
-        "web",
-        "--severity",
-        "critical",
-        "--to",
-        HOOK,
-    ]);
+    fixture.cli.ok(&words(&format!(
+        "route add web --severity critical --to {HOOK}"
+    )));
     assert_eq!(fixture.cli.rows(&["route", "list"]).len(), 1);
     assert!(fixture.cli.ok(&["route", "show", "web"]).contains("global"));
     let tables: [&[&str]; 6] = [

@@ -91,7 +91,7 @@ fn a_window_uses_the_zone_name_in_its_start() {
         ("edit move --until 06:00", 0, "2099-03-28T05:00"),
     ] {
         let mut command = vec!["maintenance"];
-        command.extend(flags.split(' ').chain(["--at", at]));
+        command.extend(words(flags).into_iter().chain(["--at", at]));
         assert_eq!(
             cli.json(&command)["next"][index]["ends_at"],
             format!("{end}:00.000Z"),

@@ -3,6 +3,7 @@
 use http::Method;
 use vigilmon_common::join_token::JoinToken;
 use vigilmon_tests::background::ask;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
@@ -120,15 +121,9 @@ fn a_region_is_assigned_unassigned_and_deleted() {
     wait_for(&admin, "/agents", "US-East are simulated");
     admin.get("/").shows("simulated on one machine");
     let url = site.url();
-    cli.ok(&[
-        "monitor",
-        "add",
-        "api",
-        "--http",
-        &url,
-        "--regions",
-        "us-east",
-    ]);
+    cli.ok(&words(&format!(
+        "monitor add api --http {url} --regions us-east"
+    )));
     cli.ok(&["region", "add", "typo"]);
     let act = |visitor: &Visitor, path: &str| visitor.post(&format!("/agents/regions/{path}"), &[]);
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use vigilmon_tests::cli::Cli;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -235,15 +236,7 @@ fn the_title_favicon_and_wall_show_what_is_down() {
     broken.behave(Behaviour::status(503));
     add(&cli, "shop", &healthy, &["--label", "team=web"]);
     add(&cli, "billing", &broken, &["--label", "team=pay"]);
-    let ping = cli.ok(&[
-        "heartbeat",
-        "add",
-        "backup",
-        "--every",
-        "25h",
-        "--label",
-        "team=ops",
-    ]);
+    let ping = cli.ok(&words("heartbeat add backup --every 25h --label team=ops"));
     background::get(&format!("{}/fail", ping.trim())).unwrap();
     wait::until_true("every state is known", WAIT_TIMEOUT, || {
         let wall = visitor.get("/wall").body;
@@ -338,16 +331,7 @@ fn a_bulk_edit_changes_all_monitors_or_none() {
         &target,
         &["--every", "30s", "--header", "Authorization: Bearer s3cret"],
     );
-    let flags = [
-        "--every",
-        "30s",
-        "--timeout",
-        "8s",
-        "--depends-on",
-        "api",
-        "--notify",
-        "chat",
-    ];
+    let flags = words("--every 30s --timeout 8s --depends-on api --notify chat");
     let web = add(&cli, "web", &target, &flags);
     cli.ok(&["monitor", "pause", "web"]);
     let export = || cli.ok(&["export", "--show-secrets"]);

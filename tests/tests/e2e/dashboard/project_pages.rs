@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use vigilmon_tests::background::{self, ask, wait_for};
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, Up};
@@ -275,15 +276,7 @@ fn a_tenant_sees_its_limits_and_failures_and_gets_a_join_token_without_the_cli()
     let channel = [("name", "mail"), ("email.to", MEMBER)];
     tenant.post(&at("/new/channel/email"), &channel).expect(303);
 
-    let job = cli.json(&[
-        "--project",
-        "acme",
-        "heartbeat",
-        "add",
-        "job",
-        "--every",
-        "1h",
-    ]);
+    let job = cli.json(&words("--project acme heartbeat add job --every 1h"));
     let second = [("name", "second"), ("every", "1h")];
     let rejected = tenant.post(&at("/heartbeats/new"), &second).expect(422);
     let error = between(&rejected, "role=\"alert\">Not saved.", "</p>");

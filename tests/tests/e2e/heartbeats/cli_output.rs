@@ -1,6 +1,7 @@
 //! CLI output for heartbeats and their incidents: errors, incident lists and due times.
 
 use vigilmon_tests::cli::Done;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::wait;
 
 use super::{HeartbeatFixture, http_get, ping};
@@ -23,16 +24,7 @@ fn invalid_fields(rejected: &Done, code: i32) -> Vec<&str> {
 #[test]
 fn client_and_server_flag_errors_are_reported_together() {
     let fixture = HeartbeatFixture::start();
-    let invalid_flags = [
-        "--grace",
-        "900d",
-        "--severity",
-        "foo",
-        "--label",
-        "bad",
-        "--notify",
-        "nope",
-    ];
+    let invalid_flags = words("--grace 900d --severity foo --label bad --notify nope");
     let add = ["heartbeat", "add", "bad/name", "--every", "0s"];
     let rejected = fixture.cli.run(&[&add[..], &invalid_flags].concat());
     assert_eq!(

@@ -1,6 +1,7 @@
 //! The heartbeat form without JavaScript: creation, edits, conflicts and validation errors.
 
 use vigilmon_tests::background::Answer;
+use vigilmon_tests::command_line::words;
 
 use super::HeartbeatFixture;
 use crate::form_client::DashboardSession;
@@ -164,15 +165,9 @@ fn a_conflicting_edit_shows_what_it_would_overwrite() {
     let form = "/heartbeats/job/edit";
     let shown = editor.get(form);
     let version = value(&shown, "version");
-    fixture.cli.ok(&[
-        "heartbeat",
-        "edit",
-        "job",
-        "--every",
-        "26h",
-        "--grace",
-        "5m",
-    ]);
+    fixture
+        .cli
+        .ok(&words("heartbeat edit job --every 26h --grace 5m"));
 
     let typed = form_fields(version, &[("every", "27h")]);
     let stale = editor.post(form, &typed);

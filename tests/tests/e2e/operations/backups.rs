@@ -7,6 +7,7 @@ use std::process::Command;
 
 use serde_json::Value;
 use vigilmon_tests::cli::run_without_context;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
@@ -59,15 +60,9 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
     let opened = fixture.wait_for("incident.opened", "site");
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("backup");
-    fixture.cli.ok(&[
-        "objective",
-        "add",
-        "shop",
-        "--label",
-        "service=shop",
-        "--target",
-        "99.9",
-    ]);
+    fixture.cli.ok(&words(
+        "objective add shop --label service=shop --target 99.9",
+    ));
     let audit = fixture.cli.rows(&["audit"]);
     let summary = fixture.cli.json(&["backup", file.to_str().unwrap()]);
     assert_eq!(summary["bytes"], fs::metadata(&file).unwrap().len());
@@ -230,15 +225,7 @@ fn doctor_reports_problems_and_sets_the_exit_code() {
         healthy.out.lines().all(|line| line.chars().count() <= 80),
         "{healthy:#?}"
     );
-    let add = [
-        "monitor",
-        "add",
-        "far",
-        "--http",
-        "http://127.0.0.1:9/",
-        "--regions",
-        "eu-north",
-    ];
+    let add = words("monitor add far --http http://127.0.0.1:9/ --regions eu-north");
     fixture.cli.ok(&["region", "add", "eu-north"]);
     fixture.cli.ok(&add);
     fixture.mail.as_mut().unwrap().stop();

@@ -13,6 +13,7 @@ use tempfile::TempDir;
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::cluster::Cluster;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::receiver::{self, Delivery, Receiver};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS};
@@ -183,15 +184,10 @@ fn add_named_hook(cli: &Cli) -> Receiver {
 fn add_hook_at(cli: &Cli, host: &str) -> Receiver {
     let receiver = Receiver::start();
     let url = receiver.url(HOOK).replace("127.0.0.1", host);
-    cli.ok(&[
-        "channel",
-        "add",
-        HOOK,
-        "--webhook",
-        &url,
-        "--secret",
-        receiver::SECRET,
-    ]);
+    cli.ok(&words(&format!(
+        "channel add {HOOK} --webhook {url} --secret {}",
+        receiver::SECRET
+    )));
     receiver
 }
 

@@ -10,6 +10,7 @@ use tempfile::TempDir;
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::cli::run_without_context;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::target::{Behaviour, Target};
@@ -55,27 +56,14 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
     let mut agents = REGIONS.map(|region| Agent::start_from_file(&coordinator, region));
     let (receiver, target, cli) = (Receiver::start(), Target::start(), coordinator.cli());
     let hook = receiver.url(HOOK);
-    cli.ok(&[
-        "channel",
-        "add",
-        HOOK,
-        "--webhook",
-        &hook,
-        "--secret",
-        receiver::SECRET,
-    ]);
+    cli.ok(&words(&format!(
+        "channel add {HOOK} --webhook {hook} --secret {}",
+        receiver::SECRET
+    )));
     let site = target.url();
-    cli.ok(&[
-        "monitor",
-        "add",
-        "site",
-        "--http",
-        &site,
-        "--every",
-        "1s",
-        "--timeout",
-        "1s",
-    ]);
+    cli.ok(&words(&format!(
+        "monitor add site --http {site} --every 1s --timeout 1s"
+    )));
     target.wait_for_hits(&REGIONS, 2, WAIT_TIMEOUT);
 
     target.behave_in("us-east", Behaviour::status(503));

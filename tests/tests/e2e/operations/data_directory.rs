@@ -6,6 +6,7 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::time::Duration;
 
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::disk::SmallDisk;
 use vigilmon_tests::process::Process;
 use vigilmon_tests::target::{Behaviour, Target};
@@ -64,17 +65,10 @@ fn a_full_disk_stops_the_coordinator_with_a_clear_error_and_loses_nothing() {
     let mut up = Up::start_in(directory, &options);
     let cli = up.cli().within(&disk.enter());
     let target = Target::start();
-    cli.ok(&[
-        "monitor",
-        "add",
-        "site",
-        "--http",
-        &target.url(),
-        "--every",
-        "1s",
-        "--timeout",
-        "1s",
-    ]);
+    cli.ok(&words(&format!(
+        "monitor add site --http {} --every 1s --timeout 1s",
+        target.url()
+    )));
     target.wait_for_hits(&REGIONS, 3, WAIT_TIMEOUT);
 
     disk.fill();
@@ -150,15 +144,9 @@ fn a_damaged_store_aborts_startup_and_is_not_modified() {
 fn stored_data_survives_a_crash() {
     let mut up = Up::start(&Options::new());
     let cli = up.cli();
-    cli.ok(&[
-        "monitor",
-        "add",
-        "site",
-        "--http",
-        "http://127.0.0.1:9/",
-        "--label",
-        "team=web",
-    ]);
+    cli.ok(&words(
+        "monitor add site --http http://127.0.0.1:9/ --label team=web",
+    ));
     cli.ok(&["channel", "add", "hook", "--webhook", "http://127.0.0.1:9/"]);
     let before = (
         cli.json(&["monitor", "show", "site"])["id"].clone(),
@@ -240,15 +228,10 @@ fn objectives_are_loaded_when_a_missing_history_is_allowed() {
 fn monitoring_continues_after_recovering_a_state_that_is_older_than_the_history() {
     let mut up = Up::start(&Options::new());
     let (cli, target) = (up.cli(), Target::start());
-    cli.ok(&[
-        "monitor",
-        "add",
-        "site",
-        "--http",
-        &target.url(),
-        "--every",
-        "1s",
-    ]);
+    cli.ok(&words(&format!(
+        "monitor add site --http {} --every 1s",
+        target.url()
+    )));
     let database = up.data().join("state/db");
     let older = fs::read(&database).unwrap();
     let audit = cli.rows(&["audit"]);

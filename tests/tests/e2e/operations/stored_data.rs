@@ -25,6 +25,7 @@ use vigilmon_common::warning::PartialFailure;
 use vigilmon_store::secret::SecretKey;
 use vigilmon_store::{DataDir, HistoryStore, ResultQuery, State};
 use vigilmon_tests::cli::{Cli, run_without_context};
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::database::Database;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::up::{Options, Up};
@@ -832,7 +833,7 @@ fn every_flag_of_format_1_still_exists() {
     let recorded = recorded_output(1);
     let directory = TempDir::new().unwrap();
     for (command, help) in recorded["help"].as_object().unwrap() {
-        let arguments: Vec<&str> = command.split(' ').chain(["--help"]).collect();
+        let arguments = [words(command), vec!["--help"]].concat();
         let now = run_without_context(directory.path(), &arguments).out;
         let flags = |text: &str| -> Vec<String> {
             let words = text.split(|c: char| !(c.is_ascii_alphanumeric() || c == '-'));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use vigilmon_common::time::Time;
-use vigilmon_tests::command_line::{add_project, json, ok};
+use vigilmon_tests::command_line::{add_project, json, ok, words};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
@@ -102,15 +102,9 @@ fn a_post_on_a_full_page_reports_the_deletion() {
     Visitor::with_token(&up, &token)
         .open("/projects/tenant/publish/pages/acme")
         .shows("This page is full.");
-    let posted = cli.run(&[
-        "status-page",
-        "post",
-        "acme",
-        "--status",
-        "resolved",
-        "--text",
-        "Text",
-    ]);
+    let posted = cli.run(&words(
+        "status-page post acme --status resolved --text Text",
+    ));
     assert!(
         posted.err.contains("its oldest post was deleted"),
         "{posted:#?}"

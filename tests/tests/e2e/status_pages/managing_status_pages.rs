@@ -41,14 +41,7 @@ fn portable_fields(cli: &Cli, name: &str) -> Value {
 fn a_page_is_created_edited_and_removed_with_flags() {
     let (up, cli, _site) = start();
     let add = |more: &[&str]| {
-        let add = [
-            "status-page",
-            "add",
-            "acme",
-            "--title",
-            "Acme",
-            "--monitors",
-        ];
+        let add = words("status-page add acme --title Acme --monitors");
         cli.run(&[&add[..], more].concat())
     };
     let rejected = add(&[
@@ -146,15 +139,7 @@ fn a_page_is_created_edited_and_removed_with_flags() {
 #[test]
 fn posts_are_read_from_arguments_files_and_standard_input() {
     let (up, cli, _site) = start();
-    cli.ok(&[
-        "status-page",
-        "add",
-        "acme",
-        "--title",
-        "Acme",
-        "--monitors",
-        "api",
-    ]);
+    cli.ok(&words("status-page add acme --title Acme --monitors api"));
     let post = ["status-page", "post", "acme"];
     let output = cli.ok(&[
         &post[..],
@@ -426,15 +411,7 @@ fn a_backup_restores_pages_with_their_posts() {
         *url = before["posts"][index]["url"].clone();
     }
     assert_eq!(after, before);
-    let post = [
-        "status-page",
-        "post",
-        "acme",
-        "--status",
-        "resolved",
-        "--text",
-        "x",
-    ];
+    let post = words("status-page post acme --status resolved --text x");
     assert_eq!(restored.cli().json(&post)["number"], 3);
 }
 
@@ -482,15 +459,9 @@ fn the_feed_is_the_same_after_a_restart_and_a_heartbeat_rename() {
     let mut up = Up::start(&options);
     let cli = up.cli();
     let ping = cli.ok(&["heartbeat", "add", "billing", "--every", "25h"]);
-    cli.ok(&[
-        "status-page",
-        "add",
-        "acme",
-        "--title",
-        "Acme",
-        "--monitors",
-        "billing",
-    ]);
+    cli.ok(&words(
+        "status-page add acme --title Acme --monitors billing",
+    ));
     let url = up.url("/status/acme/feed.atom");
     let feed = || get(&url).unwrap().body;
     for (done, suffix) in ["/fail", "", "/fail"].into_iter().enumerate() {

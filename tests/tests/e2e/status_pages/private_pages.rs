@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::ports;
 use vigilmon_tests::rest::Rest;
@@ -58,13 +59,7 @@ fn a_session_survives_edits_and_a_restart_until_the_password_changes() {
     visitor.get(PAGE).expect(200);
 
     let cli = up.cli().env("PAGE_PASSWORD", "canary 2");
-    let shown = cli.json(&[
-        "status-page",
-        "edit",
-        "acme",
-        "--password",
-        "env:PAGE_PASSWORD",
-    ]);
+    let shown = cli.json(&words("status-page edit acme --password env:PAGE_PASSWORD"));
     assert_eq!(shown["password_protected"], true);
     assert_eq!(shown["notify_after_seconds"], 0);
     visitor.get(PAGE).expect(401);

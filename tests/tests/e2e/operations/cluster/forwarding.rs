@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use vigilmon_tests::cluster::Cluster;
+use vigilmon_tests::command_line::words;
 use vigilmon_tests::database::Database;
 use vigilmon_tests::ping_load::PingLoad;
 use vigilmon_tests::postgres::Postgres;
@@ -65,17 +66,9 @@ fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
         &["421 Misdirected"],
     );
 
-    cli.ok(&[
-        "status-page",
-        "add",
-        "acme",
-        "--title",
-        "Acme",
-        "--monitors",
-        "job",
-        "--host",
-        "status.test",
-    ]);
+    cli.ok(&words(
+        "status-page add acme --title Acme --monitors job --host status.test",
+    ));
     let public = |path| curl(&["-i", "-H", "Host: status.test", &standby.url(path)]);
     assert_contains_all(&public("/"), &["200 OK", "Acme"]);
     assert_contains_all(&public("/health/ready"), &["404 Not Found"]);
