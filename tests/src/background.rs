@@ -93,15 +93,6 @@ pub struct Answer {
     pub body: String,
 }
 
-impl Answer {
-    /// Asserts that a dashboard form was saved: the response redirects, or first lists warnings.
-    #[track_caller]
-    pub fn assert_saved(&self) {
-        let has_warnings = self.status == 200 && self.body.contains("\">Continue");
-        assert!(self.status == 303 || has_warnings, "{self:?}");
-    }
-}
-
 /// Sends a GET request. Returns `None` if there is no response.
 #[must_use]
 pub fn get(url: &str) -> Option<Answer> {

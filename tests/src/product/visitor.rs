@@ -1,5 +1,7 @@
 //! A dashboard user without JavaScript: an HTTP client that keeps cookies and submits forms.
 
+mod form;
+
 use std::collections::BTreeMap;
 
 use http::{HeaderMap, header};
@@ -9,6 +11,7 @@ use crate::authenticator::Authenticator;
 use crate::background::{self, Answer, Shared};
 use crate::mail::MailServer;
 use crate::up::Up;
+pub use form::{fields, value};
 
 /// The password of the accounts that this module creates.
 pub const PASSWORD: &str = "canary horse battery";
@@ -50,6 +53,13 @@ impl Page {
         self
     }
 
+    /// Asserts that a dashboard form was saved: the response redirects, or first lists warnings.
+    #[track_caller]
+    pub fn assert_saved(&self) {
+        let has_warnings = self.status == 200 && self.body.contains("\">Continue");
+        assert!(self.status == 303 || has_warnings, "{self:?}");
+    }
+
     /// Asserts that the body contains a text.
     #[track_caller]
     pub fn shows(self, text: &str) -> Self {
@@ -80,6 +90,16 @@ impl Visitor {
     #[must_use]
     pub fn with_token(up: &Up, token: &str) -> Self {
         Self::new(up).submit("/sign-in", &[("token", token)])
+    }
+
+    /// Signs in with a new token that has this role, which is also its label.
+    #[track_caller]
+    #[must_use]
+    pub fn with_role(up: &Up, role: &str) -> Self {
+        let token = up
+            .cli()
+            .ok(&["token", "add", "--role", role, "--label", role]);
+        Self::with_token(up, token.trim())
     }
 
     /// Signs in with a link from `vigilmon sign-in`.
@@ -156,6 +176,15 @@ impl Visitor {
         let body = encoded.query().unwrap_or_default();
         let response = background::post(url.as_str(), &headers, body.as_bytes());
         self.receive(url, response)
+    }
+
+    /// Submits a page's form with its prefilled values, except for `overrides`.
+    #[track_caller]
+    pub fn submit_form(&self, path: &str, page: &Page, overrides: &[(&str, &str)]) -> Page {
+        let prefilled = fields(&page.body);
+        let prefilled = prefilled.iter().map(|(name, value)| (&**name, &**value));
+        let kept = prefilled.filter(|(name, _)| overrides.iter().all(|it| it.0 != *name));
+        self.post(path, &Vec::from_iter(kept.chain(overrides.iter().copied())))
     }
 
     /// Like [`Self::post`], but gives the confirmation if the response asks for one.

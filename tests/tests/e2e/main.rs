@@ -8,7 +8,6 @@ mod checks;
 mod cli;
 mod dashboard;
 mod fixture;
-mod form_client;
 mod heartbeats;
 mod operations;
 mod regions_with_dns;

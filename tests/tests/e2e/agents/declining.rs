@@ -5,10 +5,10 @@ use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::REGIONS;
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{namespaces, programs, wait};
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
-use crate::form_client::DashboardSession;
 use crate::regions_with_dns::{RegionsWithDns, SITE};
 
 /// Starts an agent with the default address policy in the region `vps`.
@@ -31,7 +31,7 @@ fn a_declining_region_does_not_count_even_after_its_agent_is_lost() {
         &regions,
     );
     target.behave(Behaviour::status(503));
-    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
+    let viewer = Visitor::with_role(&fixture.up, "viewer");
     for name in ["by-address", "by-name"] {
         assert_eq!(
             fixture.wait_for("incident.opened", name).regions("failing"),

@@ -5,10 +5,10 @@ use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 
 use vigilmon_tests::command_line::ok;
 use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{namespaces, wait};
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
-use crate::form_client::DashboardSession;
 use crate::heartbeats::ping;
 
 /// Adds `copies` monitors for each check.
@@ -92,9 +92,7 @@ fn an_overload_is_reported_and_blocks_neither_pings_nor_other_alerts() {
         ok(&fixture.cli, "monitor list -o json").contains("could not start in time")
     });
     let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
-    let page = DashboardSession::sign_in(&fixture.up, "admin")
-        .get("/agents")
-        .body;
+    let page = Visitor::with_role(&fixture.up, "admin").get("/agents").body;
     for text in [doctor, page] {
         assert!(
             text.contains("is overloaded") && text.contains("ulimit -Hn"),

@@ -6,10 +6,10 @@ use vigilmon_tests::command_line::words;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
-use crate::form_client::DashboardSession;
 
 const DESCRIPTION: &str = "@oncall: <b>zebra</b> checkout\nRestart the workers.";
 const RUNBOOK: &str = "https://wiki.example.com/zebra?a=1&b=2";
@@ -77,7 +77,7 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
         fixture.cli.ok(&[kind, "remove", name]);
     }
     fixture.restart();
-    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
+    let viewer = Visitor::with_role(&fixture.up, "viewer");
     for (_, _, incident) in &incidents {
         let page = viewer.get(&format!("/incidents/{incident}")).body;
         assert!(page.contains(">Edited<") && page.contains("wiki.example.com/zebra"));
@@ -97,7 +97,7 @@ fn every_interface_sets_keeps_and_clears_annotations() {
     cli.ok(&[&["monitor", "add", "shop", "--http", &url][..], &FLAGS].concat());
     cli.ok(&[&["heartbeat", "add", "job", "--every", "1h"][..], &FLAGS].concat());
     up.start_again(&options);
-    let (rest, editor) = (Rest::admin(&up), DashboardSession::sign_in(&up, "editor"));
+    let (rest, editor) = (Rest::admin(&up), Visitor::with_role(&up, "editor"));
     let apply = |yaml: &str| {
         std::fs::write(up.directory().join("wanted.yaml"), yaml).unwrap();
         cli.ok(&["apply", "-f", "wanted.yaml"])

@@ -8,12 +8,12 @@ use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::tls_server::TlsServer;
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::{Visitor, value};
 use vigilmon_tests::wait;
 
 use crate::cli::restoration::applied;
 use crate::cli::undo::{change, undo};
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
-use crate::form_client::{DashboardSession, value};
 
 #[test]
 fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart() {
@@ -60,7 +60,7 @@ fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restar
     assert_eq!(stored(), "Europe/Oslo");
 
     let (editor, form) = (
-        DashboardSession::sign_in(&up, "editor"),
+        Visitor::with_role(&up, "editor"),
         "/alerts/channels/local/edit",
     );
     assert_eq!(value(&editor.get(form), "tz"), "Europe/Oslo");
@@ -113,7 +113,7 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
     );
 
     let (editor, form) = (
-        DashboardSession::sign_in(&up, "editor"),
+        Visitor::with_role(&up, "editor"),
         "/alerts/channels/acme/edit",
     );
     let save = |at| editor.submit_form(form, &editor.get(form), &[("report.at", at)]);
@@ -140,7 +140,7 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
 
     let page = editor.get("/alerts/channels/acme").body;
     assert!(page.contains("/report\"><button type=\"submit\">Send latest report"));
-    let sent = editor.post::<&str, &str>("/alerts/channels/acme/report", &[]);
+    let sent = editor.post("/alerts/channels/acme/report", &[]);
     assert_eq!(sent.status, 303);
     wait::until_true("the report is delivered", WAIT_TIMEOUT, || {
         let messages = receiver.messages("acme");
@@ -309,7 +309,7 @@ fn correcting_a_channel_during_an_outage_warns_and_the_alert_can_be_resent() {
     };
     let webhook = json!({"url": receiver.url("file"), "secret": SECRET});
     let file = json!({"channels": [{"name": HOOK, "webhook": webhook}]}).to_string();
-    let editor = DashboardSession::sign_in(&fixture.up, "editor");
+    let editor = Visitor::with_role(&fixture.up, "editor");
     let form = format!("/alerts/channels/{HOOK}/edit");
     let save = |fields: &[(&str, &str)]| editor.submit_form(&form, &editor.get(&form), fields);
     let patch = json!({"webhook": {"url": receiver.url("rest")}});
@@ -390,7 +390,7 @@ fn a_report_with_labels_requires_a_choice_about_alerts() {
     let body = json!({ "report": { "labels": { "a": "1" } } });
     let error = Rest::admin(&up).patch("/channels/acme", &body).error(422);
     assert!(error.contains(required), "{error}");
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let form = "/alerts/channels/acme/edit";
     let save = |fields: &[(&str, &str)]| editor.submit_form(form, &editor.get(form), fields);
     assert!(save(&[("report.labels", "a=1")]).body.contains(required));
@@ -435,7 +435,7 @@ fn removing_its_report_does_not_turn_a_report_channel_into_a_recipient_of_alerts
             .err
             .contains(advice)
     );
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let form = "/alerts/channels/acme/edit";
     let rejected = editor.submit_form(form, &editor.get(form), &[("report.every", "off")]);
     assert!(rejected.body.contains(advice));

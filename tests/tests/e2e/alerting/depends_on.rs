@@ -7,10 +7,10 @@ use vigilmon_tests::command_line::run;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::{Visitor, value};
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
-use crate::form_client::{DashboardSession, value};
 
 #[track_caller]
 fn ok(cli: &Cli, line: &str) -> Done {
@@ -152,7 +152,7 @@ fn the_api_and_forms_set_keep_and_clear_dependencies() {
     let (cli, rest, editor) = (
         up.cli(),
         Rest::admin(&up),
-        DashboardSession::sign_in(&up, "editor"),
+        Visitor::with_role(&up, "editor"),
     );
     ok(&cli, "heartbeat add router --every 1h");
     for (kind, name, mut spec) in [
@@ -235,7 +235,7 @@ fn commands_and_pages_name_the_ancestor_that_is_down() {
     let shown = cli.json(&["incident", "show", outage.incident()]);
     assert_eq!(shown["affected_dependents"], json!(["api", "job"]));
 
-    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
+    let viewer = Visitor::with_role(&fixture.up, "viewer");
     let page = viewer.get(&format!("/incidents/{incident}")).body;
     assert!(
         page.contains("<strong>router</strong>, which is down"),

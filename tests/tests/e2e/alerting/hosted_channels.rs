@@ -5,10 +5,10 @@ use vigilmon_tests::command_line::words;
 use vigilmon_tests::services::{CANARY, Mock, Received, jira, pushover, twilio};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
-use crate::form_client::DashboardSession;
 use crate::operations::secrets::assert_no_secret_in_directory;
 
 #[test]
@@ -116,7 +116,7 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
     let closed = format!("/{}/close", test[0].text("/alias"));
     assert!(test[1].path().ends_with(&closed), "{test:?}");
 
-    let page = DashboardSession::sign_in(&fixture.up, "viewer").get("/alerts/channels/sms");
+    let page = Visitor::with_role(&fixture.up, "viewer").get("/alerts/channels/sms");
     let recipient = "<dt>To</dt><dd>+15557654321</dd>";
     assert!(page.body.contains(recipient), "{}", page.body);
 

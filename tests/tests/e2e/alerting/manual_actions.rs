@@ -3,9 +3,9 @@
 use vigilmon_tests::background;
 use vigilmon_tests::command_line::{fails, ok};
 use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::visitor::Visitor;
 
 use crate::fixture::Fixture;
-use crate::form_client::DashboardSession;
 use crate::heartbeats::{HeartbeatFixture, ping};
 
 #[test]
@@ -46,7 +46,7 @@ fn a_monitor_stays_down_after_a_forced_resolution_until_a_check_passes() {
     for text in [
         ok(&fixture.cli, "monitor list"),
         fixture.cli.run(&["doctor"]).out,
-        DashboardSession::sign_in(&fixture.up, "viewer")
+        Visitor::with_role(&fixture.up, "viewer")
             .get("/monitors/shop")
             .body,
     ] {

@@ -5,9 +5,9 @@ use vigilmon_tests::command_line::words;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::{Visitor, value};
 
 use crate::fixture::Fixture;
-use crate::form_client::{DashboardSession, value};
 
 /// The fields that a simulated incident shares with a stored one, oldest incident first.
 fn periods(incidents: &[Value]) -> Vec<Value> {
@@ -68,7 +68,7 @@ fn an_unchanged_policy_reproduces_the_stored_incident_and_a_stricter_one_drops_i
     assert_eq!(rest["comparison"], report["comparison"]);
 
     let (editor, form) = (
-        DashboardSession::sign_in(&fixture.up, "editor"),
+        Visitor::with_role(&fixture.up, "editor"),
         "/monitors/api/edit",
     );
     let fields = [

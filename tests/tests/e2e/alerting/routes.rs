@@ -6,10 +6,10 @@ use serde_json::json;
 use vigilmon_tests::command_line::words;
 use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{command_line, receiver, wait};
 
 use crate::fixture::{Fixture, HOOK, MAIL, WAIT_TIMEOUT, wall_time, without_scheme};
-use crate::form_client::DashboardSession;
 use crate::heartbeats::time;
 
 mod matchers;
@@ -395,7 +395,7 @@ fn every_way_to_save_a_route_warns_if_a_webhook_would_miss_a_widening() {
     assert!(is_printed("apply -f routes.yaml"));
     assert!(!is_printed("apply -f routes.yaml"));
 
-    let editor = DashboardSession::sign_in(&fixture.up, "editor");
+    let editor = Visitor::with_role(&fixture.up, "editor");
     let form = "/alerts/routing/pager/edit";
     let saved = editor.submit_form(form, &editor.get(form), &[("remind", "1h")]);
     assert!(saved.body.contains(WARNING), "{}", saved.body);

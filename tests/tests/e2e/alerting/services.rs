@@ -9,10 +9,10 @@ use vigilmon_tests::services::{
 };
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
-use crate::form_client::DashboardSession;
 use crate::operations::secrets::assert_no_secret_in_directory;
 
 /// Adds a channel for each service, named after its mock endpoint.
@@ -120,7 +120,7 @@ fn channels_survive_a_restart_an_export_and_a_form_submission() {
     up.stop();
     up.start_again(&Options::new());
     let exported = cli.ok(&["export"]);
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     for name in ["pagerduty", "telegram", "bare", "ntfy"] {
         let form = format!("/alerts/channels/{name}/edit");
         let saved = editor.submit_form(&form, &editor.get(&form), &[]);
@@ -239,7 +239,7 @@ fn changing_a_pagerduty_key_during_an_incident_warns_about_the_open_alert() {
     let warned = apply("3");
     assert!(warned.contains("warning: duty: PagerDuty"), "{warned}");
 
-    let editor = DashboardSession::sign_in(&fixture.up, "editor");
+    let editor = Visitor::with_role(&fixture.up, "editor");
     let form = "/alerts/channels/duty/edit";
     let save = |fields: &[(&str, &str)]| editor.submit_form(form, &editor.get(form), fields);
     assert_eq!(save(&[]).status, 303);

@@ -10,10 +10,10 @@ use vigilmon_tests::command_line::words;
 use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, HOOK, MAIL, WAIT_TIMEOUT};
-use crate::form_client::DashboardSession;
 use crate::heartbeats::{HeartbeatFixture, ping};
 
 /// Waits until the webhook's deliveries have this text.
@@ -97,7 +97,7 @@ fn an_outage_that_outlasts_its_maintenance_window_is_notified_afterwards() {
             .contains("maintenance")
     );
     let open = &fixture.cli.rows(&words("incident list --open"))[0];
-    let page = DashboardSession::sign_in(&fixture.up, "viewer")
+    let page = Visitor::with_role(&fixture.up, "viewer")
         .get(&format!("/incidents/{}", open["id"].as_str().unwrap()))
         .body;
     assert!(
@@ -134,7 +134,7 @@ fn a_reminder_is_listed_with_its_monitor_until_the_incident_ends() {
     fixture
         .cli
         .ok(&["route", "add", "all", "--to", HOOK, "--remind", "1h"]);
-    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
+    let viewer = Visitor::with_role(&fixture.up, "viewer");
     let deliveries = || {
         let page = viewer.get(&format!("/alerts/channels/{HOOK}"));
         [fixture.cli.ok(&["channel", "deliveries", HOOK]), page.body]
@@ -365,7 +365,7 @@ fn doctor_and_the_dashboard_show_active_silences() {
         "{doctor}"
     );
 
-    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
+    let viewer = Visitor::with_role(&fixture.up, "viewer");
     let banner = format!("Silenced until <time datetime=\"{}", &ends_at[..19]);
     for path in [
         "/",
@@ -404,9 +404,7 @@ fn doctor_reports_a_route_but_no_silence_whose_monitors_were_removed() {
         ["route sales matches nothing", "holds notifications"].map(|text| doctor.contains(text))
     };
     assert_eq!(reported(), [true, false]);
-    let overview = DashboardSession::sign_in(&fixture.up, "viewer")
-        .get("/")
-        .body;
+    let overview = Visitor::with_role(&fixture.up, "viewer").get("/").body;
     assert!(!overview.contains("Silenced"), "{overview}");
     fixture.cli.ok(&words(add));
     assert_eq!(reported(), [false, true]);

@@ -9,10 +9,10 @@ use vigilmon_tests::receiver::SECRET;
 use vigilmon_tests::services::CANARY;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::Options;
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
-use crate::form_client::DashboardSession;
 use crate::operations::secrets::assert_no_secret_in_directory;
 
 const PAGE: &str = "reference/webhooks.md";
@@ -85,7 +85,7 @@ fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
     let exported = fixture.cli.ok(&["export"]);
     assert!(!exported.contains(CANARY), "{exported}");
     let (editor, form) = (
-        DashboardSession::sign_in(&fixture.up, "editor"),
+        Visitor::with_role(&fixture.up, "editor"),
         "/alerts/channels/push/edit",
     );
     let save = |fields: &[(&str, &str)]| editor.submit_form(form, &editor.get(form), fields);

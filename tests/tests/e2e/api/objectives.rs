@@ -12,7 +12,6 @@ use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::WAIT_TIMEOUT;
-use crate::form_client::DashboardSession;
 
 mod disclosure;
 
@@ -224,7 +223,7 @@ fn objectives_survive_a_restart_an_export_and_an_undone_removal() {
 #[test]
 fn an_editor_creates_edits_and_deletes_an_objective_in_the_dashboard() {
     let up = Up::start(&Options::coordinator());
-    let (cli, editor) = (up.cli(), DashboardSession::sign_in(&up, "editor"));
+    let (cli, editor) = (up.cli(), Visitor::with_role(&up, "editor"));
     let submit =
         |path: &str, values: &[(&str, &str)]| editor.submit_form(path, &editor.get(path), values);
     let invalid = submit("/new/objective", &[("name", "api"), ("target", "100")]);
@@ -241,7 +240,7 @@ fn an_editor_creates_edits_and_deletes_an_objective_in_the_dashboard() {
     assert!(edited.body.contains("Objective saved"), "{}", edited.body);
     assert_eq!(json(&cli, "objective show api")["window"], "month");
 
-    let viewed = DashboardSession::sign_in(&up, "viewer").get("/reports/objectives");
+    let viewed = Visitor::with_role(&up, "viewer").get("/reports/objectives");
     assert!(viewed.body.contains("team=&#60;b&#62;") && !viewed.body.contains("/new/objective"));
     let removed = editor.post("/reports/objectives/api/remove", &[("sure", "yes")]);
     assert_eq!(removed.status, 303);

@@ -9,11 +9,11 @@ use vigilmon_tests::mariadb::MariaDb;
 use vigilmon_tests::postgres::Postgres;
 use vigilmon_tests::redis::Redis;
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{docs, ports, wait};
 
 use super::{Case, assert_cases};
 use crate::fixture::WAIT_TIMEOUT;
-use crate::form_client::DashboardSession;
 
 /// A password that is invalid in a URL unless it is encoded.
 const PASSWORD: &str = "hunter2@/#?";
@@ -322,10 +322,7 @@ fn assert_password_lifecycle(mut up: Up, url: &str) {
     output += &cli.ok(&["audit", "-o", "json"]);
 
     // The form's empty password field does not override the URL.
-    let (editor, form) = (
-        DashboardSession::sign_in(&up, "editor"),
-        "/new/monitor/redis",
-    );
+    let (editor, form) = (Visitor::with_role(&up, "editor"), "/new/monitor/redis");
     let fields = [("name", "web"), ("redis.url", url)];
     let saved = editor.submit_form(form, &editor.get(form), &fields);
     assert_eq!(saved.status, 303, "{}", saved.body);

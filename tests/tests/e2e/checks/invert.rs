@@ -7,10 +7,10 @@ use serde_json::json;
 use vigilmon_tests::ports;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
+use vigilmon_tests::visitor::Visitor;
 
 use super::{Case, add_monitor, assert_cases};
 use crate::fixture::Fixture;
-use crate::form_client::DashboardSession;
 
 #[test]
 fn an_open_port_causes_an_incident_that_shows_the_inversion() {
@@ -51,7 +51,7 @@ fn an_open_port_causes_an_incident_that_shows_the_inversion() {
         let text = fixture.cli.ok(command);
         assert!(text.contains("(inverted)"), "{text}");
     }
-    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
+    let viewer = Visitor::with_role(&fixture.up, "viewer");
     let page = viewer.get("/monitors/closed").body;
     for text in [page, fixture.cli.ok(&["monitor", "show", "closed"])] {
         assert!(text.contains("Down if"), "{text}");
@@ -94,7 +94,7 @@ fn the_inversion_survives_updates_that_do_not_specify_it() {
         .ok(&["monitor", "edit", "closed", "--every", "2s"]);
     assert!(is_inverted());
 
-    let editor = DashboardSession::sign_in(&fixture.up, "editor");
+    let editor = Visitor::with_role(&fixture.up, "editor");
     let form = "/monitors/closed/edit";
     for (typed, expected) in [
         (("every", "3s"), true),

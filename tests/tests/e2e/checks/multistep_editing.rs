@@ -8,8 +8,7 @@ use tempfile::TempDir;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, Up};
-
-use crate::form_client::{DashboardSession, fields};
+use vigilmon_tests::visitor::{Visitor, fields};
 
 const SECRET: &str = " 'hunter2=canary'";
 
@@ -105,7 +104,7 @@ fn steps_and_secrets_survive_export_and_every_way_of_editing() {
     spec["interval_seconds"] = json!(7200);
     let patched = rest.patch("/monitors/shop", &json!({ "spec": spec }));
 
-    let editor = DashboardSession::sign_in(&setup.up, "editor");
+    let editor = Visitor::with_role(&setup.up, "editor");
     let form = editor.get("/monitors/shop/edit");
     assert!(form.body.contains("always: true"));
     assert!(!form.body.contains("<login>"));
@@ -163,10 +162,7 @@ fn the_form_edits_steps_as_literal_text_and_protects_stored_secrets() {
     const EDIT: &str = "/monitors/shop/edit";
     const FIELD: &str = "multistep.steps";
     let setup = Setup::with_monitor();
-    let (mut expected, editor) = (
-        setup.stored(0),
-        DashboardSession::sign_in(&setup.up, "editor"),
-    );
+    let (mut expected, editor) = (setup.stored(0), Visitor::with_role(&setup.up, "editor"));
     let form = editor.get(EDIT);
     let (_, steps) = fields(&form.body)
         .into_iter()

@@ -11,11 +11,11 @@ use vigilmon_tests::command_line::{add_project, words};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, REGIONS, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use super::{Case, assert_cases};
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
-use crate::form_client::DashboardSession;
 
 /// A directory with the script `say`, which prints its input and exits with the parameter `code`.
 fn scripts() -> TempDir {
@@ -119,7 +119,7 @@ fn parameters_stay_literal_in_every_interface() {
     cli.ok(&words("monitor edit disk --remove-param f --nagios"));
     assert_eq!(stored("disk"), params);
 
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let submit = |page: &str, action: &str, changes: &[(&str, &str)]| {
         editor.submit_form(action, &editor.get(page), changes)
     };

@@ -11,8 +11,8 @@ use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, REGIONS, Up};
+use vigilmon_tests::visitor::{Visitor, fields};
 
-use crate::form_client::{DashboardSession, fields};
 use crate::operations::secrets::assert_no_secret_in_directory;
 
 const SECRET: &str = "hunter2-canary";
@@ -92,7 +92,7 @@ fn every_secret_survives_every_interface_and_is_never_revealed() {
     let (cli, rest, editor) = (
         up.cli(),
         Rest::admin(&up),
-        DashboardSession::sign_in(&up, "editor"),
+        Visitor::with_role(&up, "editor"),
     );
     let servers = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let [address, elsewhere] = servers
@@ -153,7 +153,10 @@ fn every_secret_survives_every_interface_and_is_never_revealed() {
         for (_, value) in &mut moved {
             *value = value.replace(&address, &elsewhere);
         }
-        let rejected = editor.post(&path, &moved);
+        let rejected = editor.post(
+            &path,
+            &Vec::from_iter(moved.iter().map(|it| (&*it.0, &*it.1))),
+        );
         assert_eq!(rejected.status, 422, "{name}");
         assert!(rejected.body.contains(" again"), "{}", rejected.body);
         assert_hidden(&rejected.body);

@@ -7,7 +7,6 @@ use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{background, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
-use crate::form_client::DashboardSession;
 
 const LINE: &str = "could stop an alert";
 const ONE_PROBLEM: &str = ">1 problem could stop an alert";
@@ -252,7 +251,7 @@ fn forms_show_the_failed_tests_and_the_warnings_that_the_cli_prints() {
     ] {
         ok(&cli, line);
     }
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let test = ("do", "test");
     let new_channel = [("name", "new"), ("webhook.url", failing_url.as_str()), test];
     type Fields<'a> = &'a [(&'a str, &'a str)];

@@ -6,9 +6,7 @@ use serde_json::json;
 use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
-use vigilmon_tests::visitor::Visitor;
-
-use crate::form_client::{DashboardSession, value};
+use vigilmon_tests::visitor::{Visitor, value};
 
 /// A substring of every secret in these tests.
 const SECRET: &str = "hunter2";
@@ -44,7 +42,7 @@ fn the_monitor_form_suggests_a_limited_number_of_parents() {
 #[test]
 fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
     let up = Up::start(&Options::new());
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     // Close to the spec's size limit. Form encoding triples each of these bytes.
     let body = format!("\r\n{{\r\n{}}}", "ä&".repeat(7_900));
     let target = Target::start();
@@ -126,7 +124,7 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
     assert_eq!(copied.status, 303, "{}", copied.body);
     let copy = copied.headers["location"].to_str().unwrap();
 
-    let viewer = DashboardSession::sign_in(&up, "viewer");
+    let viewer = Visitor::with_role(&up, "viewer");
     for path in [
         &page,
         copy,
@@ -160,7 +158,7 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
 #[test]
 fn an_invalid_monitor_form_lists_all_errors_and_a_stale_one_shows_the_conflict() {
     let up = Up::start(&Options::new());
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let new = "/new/monitor/keyword";
     let typed = [("name", "-"), ("http.url", "nowhere"), ("every", "soon")];
     let rejected = editor.submit_form(new, &editor.get(new), &typed);
@@ -219,7 +217,7 @@ fn a_copied_monitor_is_tested_with_the_originals_secrets_without_saving() {
     let up = Up::start(&Options::new());
     let target = Target::start();
     target.behave(Behaviour::body("{\"status\":\"ok\"}"));
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let url = format!("{}?key={SECRET}", target.url());
     up.cli()
         .ok(&["monitor", "add", "api", "--http", &url, "--every", "1h"]);
@@ -250,7 +248,7 @@ fn a_copied_monitor_is_tested_with_the_originals_secrets_without_saving() {
 fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed() {
     let up = Up::start(&Options::new());
     let receiver = Receiver::start();
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let new = "/new/channel/webhook";
     let url = receiver.url(SECRET);
     let typed = [("name", "hook"), ("webhook.url", url.as_str())];
@@ -323,7 +321,7 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
         "{}",
         rejected.body
     );
-    let viewer = DashboardSession::sign_in(&up, "viewer");
+    let viewer = Visitor::with_role(&up, "viewer");
     for path in [
         "/alerts/channels",
         page,
@@ -352,7 +350,7 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
 fn several_urls_create_one_monitor_each_or_none() {
     let up = Up::start(&Options::new());
     let (cli, target) = (up.cli(), Target::start());
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let new = "/new/monitor/http";
     let submit = |urls: &str, every: &str| {
         let typed = [("http.url", urls), ("every", every)];
@@ -388,7 +386,7 @@ fn several_urls_create_one_monitor_each_or_none() {
 fn names_with_punctuation_can_be_saved_tested_referenced_and_exported() {
     let up = Up::start(&Options::new());
     let (cli, target, receiver) = (up.cli(), Target::start(), Receiver::start());
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let submit = |path: &str, typed: &[(&str, &str)]| {
         let saved = editor.submit_form(path, &editor.get(path), typed);
         assert_eq!(saved.status, 303, "{path}: {}", saved.body);
@@ -437,7 +435,7 @@ fn names_with_punctuation_can_be_saved_tested_referenced_and_exported() {
 fn a_channel_or_route_without_a_name_gets_an_unused_one() {
     let up = Up::start(&Options::coordinator());
     let (cli, receiver) = (up.cli(), Receiver::start());
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let submit =
         |path: &str, typed: &[(&str, &str)]| editor.submit_form(path, &editor.get(path), typed);
     let url = receiver.url("hook");
@@ -465,7 +463,7 @@ fn a_channel_or_route_without_a_name_gets_an_unused_one() {
 #[test]
 fn the_email_form_reports_a_missing_smtp_server_before_saving() {
     let up = Up::start(&Options::coordinator());
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let form = editor.get("/new/channel/email").body;
     assert!(form.contains("No SMTP server is configured"), "{form}");
     assert!(form.contains("Ask an operator"), "{form}");
@@ -514,7 +512,7 @@ fn untouched_fields_keep_their_values_and_an_untouched_form_saves_nothing() {
     std::fs::write(up.directory().join("awkward.yaml"), file).unwrap();
     cli.ok(&["apply", "-f", "awkward.yaml"]);
     let exported = cli.json(&["export"]);
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     for (list, name) in [
         ("/monitors", "web"),
         ("/monitors", "socket"),

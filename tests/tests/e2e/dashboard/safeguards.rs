@@ -1,20 +1,18 @@
 //! Confirmations, kept input, and failures that must stay visible.
 
 use reqwest::Method;
-use vigilmon_tests::background::{self, Answer};
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{add_project, json, ok};
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::up::{Options, Up};
-use vigilmon_tests::visitor::Visitor;
-use vigilmon_tests::wait;
+use vigilmon_tests::visitor::{Page, Visitor, value};
+use vigilmon_tests::{background, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
-use crate::form_client::{DashboardSession, fields, value};
 
 #[track_caller]
-fn assert_shows(page: &Answer, status: u16, text: &str) {
+fn assert_shows(page: &Page, status: u16, text: &str) {
     assert!(
         page.status == status && page.body.contains(text),
         "{}: {}",
@@ -25,20 +23,19 @@ fn assert_shows(page: &Answer, status: u16, text: &str) {
 
 /// Selects the checkbox of a confirmation, and submits the form again with `changes`.
 #[track_caller]
-fn confirm(
-    user: &DashboardSession<'_>,
-    path: &str,
-    page: &Answer,
-    changes: &[(&str, &str)],
-) -> Answer {
+fn confirm(user: &Visitor, path: &str, page: &Page, changes: &[(&str, &str)]) -> Page {
     assert_shows(page, 422, "Not saved yet.");
-    let checked = page
+    let body = page
         .body
         .replace("name=\"confirmed\"", "name=\"confirmed\" checked");
-    let mut fields = fields(&checked);
-    fields.retain(|(name, _)| changes.iter().all(|it| it.0 != name));
-    fields.extend(changes.iter().map(|it| (it.0.to_owned(), it.1.to_owned())));
-    user.post(path, &fields)
+    user.submit_form(
+        path,
+        &Page {
+            body,
+            ..page.clone()
+        },
+        changes,
+    )
 }
 
 fn ping(url: &str, body: &[u8]) {
@@ -162,7 +159,7 @@ fn successes_do_not_evict_the_output_of_the_last_failure() {
 fn a_status_page_publishes_an_own_name_only_after_a_confirmation() {
     let (up, _) = start_with_job();
     ok(&up.cli(), "heartbeat add db-internal --every 1h");
-    let (editor, new) = (DashboardSession::sign_in(&up, "editor"), "/new/status-page");
+    let (editor, new) = (Visitor::with_role(&up, "editor"), "/new/status-page");
     let submit = |path, changes: &[_]| editor.submit_form(path, &editor.get(path), changes);
     let invalid = submit(new, &[("name", "Not valid"), ("monitors", "job")]);
     assert!(invalid.status == 422 && !invalid.body.contains("Not saved yet."));
@@ -209,7 +206,7 @@ fn a_customers_report_is_widened_only_after_a_confirmation() {
         &format!("{add} --report-label customer=acme --report-only"),
     );
     let (editor, edit) = (
-        DashboardSession::sign_in(&up, "editor"),
+        Visitor::with_role(&up, "editor"),
         "/alerts/channels/acme/edit",
     );
     let submit = |changes: &[_]| editor.submit_form(edit, &editor.get(edit), changes);
@@ -306,7 +303,7 @@ fn a_placeholder_inside_a_hidden_body_is_rejected() {
         "--template",
         template,
     ]);
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     for (path, field, text) in [
         ("/monitors/login/edit", "http.body", body),
         ("/alerts/channels/hook/edit", "webhook.template", template),
@@ -405,7 +402,7 @@ fn an_old_alert_can_be_resent_from_its_incident() {
 #[test]
 fn a_reload_creates_no_second_token_or_channel() {
     let up = Up::start(&Options::coordinator());
-    let admin = DashboardSession::sign_in(&up, "admin");
+    let admin = Visitor::with_role(&up, "admin");
     let unlabeled = admin.post("/settings/tokens", &[("label", " "), ("role", "viewer")]);
     assert_shows(&unlabeled, 422, "enter what the token is for");
     let (path, url) = (

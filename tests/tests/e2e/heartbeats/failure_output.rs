@@ -2,9 +2,9 @@
 
 use reqwest::header::HeaderMap;
 use vigilmon_tests::background;
+use vigilmon_tests::visitor::Visitor;
 
 use super::{HeartbeatFixture, ping};
-use crate::form_client::DashboardSession;
 
 #[test]
 fn a_resolved_incident_shows_the_body_and_address_of_its_latest_failure() {
@@ -25,7 +25,7 @@ fn a_resolved_incident_shows_the_body_and_address_of_its_latest_failure() {
     (0..20).for_each(|_| ping(&url));
     fail("a later cause");
 
-    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
+    let viewer = Visitor::with_role(&fixture.up, "viewer");
     let page = viewer
         .get(&format!("/incidents/{}", opened.incident()))
         .body;

@@ -1,10 +1,9 @@
 //! The heartbeat form without JavaScript: creation, edits, conflicts and validation errors.
 
-use vigilmon_tests::background::Answer;
 use vigilmon_tests::command_line::words;
+use vigilmon_tests::visitor::{Page, Visitor};
 
 use super::HeartbeatFixture;
-use crate::form_client::DashboardSession;
 
 /// The edit form's fields for the heartbeat `job`, with the overrides in `typed`.
 fn form_fields<'a>(version: &'a str, typed: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
@@ -24,7 +23,7 @@ fn form_fields<'a>(version: &'a str, typed: &[(&'a str, &'a str)]) -> Vec<(&'a s
 }
 
 /// The value of a form field.
-fn value<'a>(page: &'a Answer, field: &str) -> &'a str {
+fn value<'a>(page: &'a Page, field: &str) -> &'a str {
     let prefix = format!("name=\"{field}\" value=\"");
     let (_, rest) = page
         .body
@@ -40,7 +39,7 @@ fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
     let page = fixture.show("job")["id"].as_str().unwrap().to_owned();
     let page = format!("/heartbeats/{page}");
     let form = format!("{page}/edit");
-    let editor = DashboardSession::sign_in(&fixture.up, "editor");
+    let editor = Visitor::with_role(&fixture.up, "editor");
     assert!(editor.get(&page).body.contains(&format!("href=\"{form}\"")));
     let shown = editor.get(&form);
     assert_eq!(
@@ -117,7 +116,7 @@ fn a_rejected_edit_keeps_the_input_and_lists_all_errors() {
     let fixture = HeartbeatFixture::start();
     fixture.add("job", &["--every", "25h"]);
     fixture.add("other", &["--every", "1h"]);
-    let editor = DashboardSession::sign_in(&fixture.up, "editor");
+    let editor = Visitor::with_role(&fixture.up, "editor");
     let form = "/heartbeats/job/edit";
     let shown = editor.get(form);
     let version = value(&shown, "version");
@@ -147,11 +146,11 @@ fn a_rejected_edit_keeps_the_input_and_lists_all_errors() {
     assert!(rejected.body.contains("notify-wrong"), "{}", rejected.body);
     assert_eq!(fixture.show("job")["etag"], version, "nothing was saved");
 
-    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
+    let viewer = Visitor::with_role(&fixture.up, "viewer");
     assert_eq!(viewer.get(form).status, 403);
     let rejected = viewer.post(form, &form_fields(version, &[("every", "1h")]));
     assert_eq!(rejected.status, 403);
-    let anonymous = DashboardSession::anonymous(&fixture.up);
+    let anonymous = Visitor::new(&fixture.up);
     assert_eq!(anonymous.post(form, &form_fields(version, &[])).status, 401);
     assert_eq!(editor.get("/heartbeats/nobody/edit").status, 404);
     assert_eq!(fixture.show("job")["etag"], version);
@@ -161,7 +160,7 @@ fn a_rejected_edit_keeps_the_input_and_lists_all_errors() {
 fn a_conflicting_edit_shows_what_it_would_overwrite() {
     let fixture = HeartbeatFixture::start();
     fixture.add("job", &["--every", "25h"]);
-    let editor = DashboardSession::sign_in(&fixture.up, "editor");
+    let editor = Visitor::with_role(&fixture.up, "editor");
     let form = "/heartbeats/job/edit";
     let shown = editor.get(form);
     let version = value(&shown, "version");

@@ -7,12 +7,12 @@ use serde_json::json;
 use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use super::stored_data::{restored, unpacked};
 use crate::cli::restoration::{applied, apply};
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
-use crate::form_client::DashboardSession;
 
 const SAMPLE: &str = "37-unreadable";
 
@@ -32,7 +32,7 @@ fn monitors() -> [(&'static str, String, String, &'static str); 3] {
 #[test]
 fn a_monitor_either_works_after_a_restart_or_is_rejected() {
     let (mut fixture, site) = (Fixture::start(), Target::start());
-    let editor = DashboardSession::sign_in(&fixture.up, "editor");
+    let editor = Visitor::with_role(&fixture.up, "editor");
     for (name, url, json, reason) in monitors() {
         let check = ["--http", &url, "--json", &json];
         let file = json!({"monitors": [{"name": name, "http": {"url": url, "json": [json]}}]});

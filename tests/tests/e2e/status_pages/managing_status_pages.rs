@@ -10,6 +10,7 @@ use vigilmon_tests::command_line::{ok, words};
 use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
 
 use crate::operations::backups::restore;
 
@@ -442,7 +443,7 @@ fn public_names_can_contain_separators_in_flags_files_and_the_form() {
     assert_eq!(cli.json(&["status-page", "show", "acme"]), before);
 
     expected[2] = "nightly=Import, export";
-    let editor = crate::form_client::DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let form = "/publish/pages/acme/edit";
     let typed = expected.join("\r\n");
     let saved = editor.submit_form(form, &editor.get(form), &[("monitors", &typed)]);

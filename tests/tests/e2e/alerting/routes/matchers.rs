@@ -7,10 +7,10 @@ use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{fails, json, ok, words};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::{Visitor, value};
 
 use crate::cli::restoration::{applied, apply};
 use crate::cli::undo::{latest, undo};
-use crate::form_client::{DashboardSession, value};
 
 /// Starts with the channels `shop` and `platform`.
 fn start() -> (Up, Cli) {
@@ -148,7 +148,7 @@ fn the_form_shows_saves_and_clears_matchers() {
     let (up, cli) = start();
     ok(&cli, "route add rest --label team!=shop --to platform");
     ok(&cli, "heartbeat add job --every 25h --label env=prod");
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let path = "/alerts/routing/rest/edit";
     let submit = |typed: &[(&str, &str)]| editor.submit_form(path, &editor.get(path), typed);
     assert_eq!(value(&editor.get(path), "labels"), "team!=shop");
@@ -276,7 +276,7 @@ fn the_routing_of_an_alert_is_explained_before_it_fires() {
     assert_eq!(explained["explanations"][0]["heard"][0]["channel"], "shop");
     let negated = Rest::admin(&up).get("/routing?labels=team!%3Ddb");
     assert_eq!(negated.invalid_keys(), ["labels"]);
-    let viewer = DashboardSession::sign_in(&up, "viewer");
+    let viewer = Visitor::with_role(&up, "viewer");
     for (of, expected) in [
         ("team%3Ddb", because),
         ("team%3Ddb", "route rest; held"),
@@ -317,7 +317,7 @@ fn warnings_and_hints_take_recent_alerts_into_account() {
     let saved = Rest::admin(&up).post("/routes", &route).data(201);
     assert!(saved["warnings"].to_string().contains(WARNING), "{saved}");
 
-    let editor = DashboardSession::sign_in(&up, "editor");
+    let editor = Visitor::with_role(&up, "editor");
     let path = "/alerts/routing/rest/edit";
     let saved = editor.submit_form(path, &editor.get(path), &[("labels", "team=bd")]);
     assert!(saved.body.contains(WARNING), "{}", saved.body);
