@@ -29,7 +29,7 @@
 //! | Silent outages | `backstop` |
 //! | Warnings | `warnings`, `expiry`, `partial`, `intermittent`, `addresses` |
 //! | Stored state | `durable` |
-//! | Views | `view`, `readings`, `remarks`, `issues`, `advice` |
+//! | Views | `view`, `readings`, `status_notes`, `issues`, `advice` |
 //!
 //! Storing results, check budgets, notification routing and decisions that span several monitors
 //! are handled elsewhere.
@@ -77,7 +77,6 @@ mod partial;
 mod pending;
 mod readings;
 mod region;
-mod remarks;
 mod replay;
 mod rounds;
 mod rules;
@@ -85,6 +84,7 @@ mod saved;
 mod scope;
 mod snapshot;
 mod spread;
+mod status_notes;
 mod summary;
 mod times;
 mod verification;
@@ -109,7 +109,7 @@ pub use mute::ALERTS_AGAIN;
 pub use outvoted::Outvoted;
 pub use pending::PendingOutage;
 pub use readings::Readings;
-pub use remarks::StatusNotes;
+pub use status_notes::StatusNotes;
 pub use view::{RegionView, Status, StatusSummary, View};
 
 use backstop::Backstop;

@@ -194,24 +194,24 @@ impl Incident {
     #[must_use]
     pub const fn project(&self) -> ProjectId {
         match &self.subject {
-            Subject::Monitor(facts) => facts.project,
-            Subject::System(facts) => facts.project,
+            Subject::Monitor(details) => details.project,
+            Subject::System(details) => details.project,
         }
     }
 
     /// Whether it is about an [incoming alert](crate::incoming), which is not downtime.
     #[must_use]
     pub const fn is_incoming(&self) -> bool {
-        matches!(&self.subject, Subject::Monitor(facts) if facts.is_incoming())
+        matches!(&self.subject, Subject::Monitor(details) if details.is_incoming())
     }
 
     /// The incoming alert, if the incident is open and not only because the alert is flapping.
     #[must_use]
     pub fn firing_alert(&self) -> Option<&MonitorDetails> {
-        let Subject::Monitor(facts) = &self.subject else {
+        let Subject::Monitor(details) = &self.subject else {
             return None;
         };
-        (facts.is_incoming() && self.is_open() && self.up_since().is_none()).then_some(facts)
+        (details.is_incoming() && self.is_open() && self.up_since().is_none()).then_some(details)
     }
 
     /// As [`Self::firing_alert`], but only if it is critical. Summaries treat these like outages.

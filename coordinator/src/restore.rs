@@ -159,7 +159,7 @@ fn describe_open_incidents(state: &State) -> String {
         .values()
         .filter(|it| it.is_open() && !it.is_incoming());
     let names = open.filter_map(|incident| match &incident.subject {
-        Subject::Monitor(facts) => Some(qualified_name(state, &facts.name, facts.project)),
+        Subject::Monitor(details) => Some(qualified_name(state, &details.name, details.project)),
         Subject::System(_) => None,
     });
     describe_suppressed(names.collect(), "incident", "open", |them| {

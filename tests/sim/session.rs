@@ -66,7 +66,7 @@ pub(crate) async fn serve(
         panic!("the session did not begin with Hello")
     };
     let sent = sim.now() - delay;
-    let arrival = ConnectingAgent {
+    let connecting = ConnectingAgent {
         token: token(sim.world.agents[agent]),
         name: hello.name.clone(),
         region: hello.region.clone(),
@@ -75,7 +75,7 @@ pub(crate) async fn serve(
         capabilities: Vec::new(),
         session: SessionId::from_bytes(sent.as_millis().to_be_bytes()),
     };
-    let (id, session_id) = (arrival.agent(), arrival.session);
+    let (id, session_id) = (connecting.agent(), connecting.session);
     coordinator
         .fences
         .lock()
@@ -89,7 +89,7 @@ pub(crate) async fn serve(
         None => {
             let (sender, from_engine) = mpsc::channel(SESSION_QUEUE);
             (
-                engine.connect(arrival, None, sender).await.ok()?,
+                engine.connect(connecting, None, sender).await.ok()?,
                 from_engine,
             )
         }

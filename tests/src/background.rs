@@ -87,7 +87,7 @@ impl<S> Drop for Served<S> {
 
 /// An HTTP response.
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub struct Response {
     pub status: u16,
     pub headers: HeaderMap,
     pub body: String,
@@ -95,13 +95,13 @@ pub struct Answer {
 
 /// Sends a GET request. Returns `None` if there is no response.
 #[must_use]
-pub fn get(url: &str) -> Option<Answer> {
-    ask(reqwest::Method::GET, url, &[])
+pub fn get(url: &str) -> Option<Response> {
+    request(reqwest::Method::GET, url, &[])
 }
 
 /// Sends a request without a body. Returns `None` if there is no response.
 #[must_use]
-pub fn ask(method: reqwest::Method, url: &str, headers: &[(&str, &str)]) -> Option<Answer> {
+pub fn request(method: reqwest::Method, url: &str, headers: &[(&str, &str)]) -> Option<Response> {
     let mut request = client().request(method, url);
     for (name, value) in headers {
         request = request.header(*name, *value);
@@ -111,14 +111,19 @@ pub fn ask(method: reqwest::Method, url: &str, headers: &[(&str, &str)]) -> Opti
 
 /// Sends a request with a body. Returns `None` if there is no response.
 #[must_use]
-pub fn send(method: reqwest::Method, url: &str, content_type: &str, body: &[u8]) -> Option<Answer> {
+pub fn send(
+    method: reqwest::Method,
+    url: &str,
+    content_type: &str,
+    body: &[u8],
+) -> Option<Response> {
     let request = client().request(method, url).body(body.to_vec());
     execute(request.header(header::CONTENT_TYPE, content_type))
 }
 
 /// Sends a POST request. Returns `None` if there is no response.
 #[must_use]
-pub fn post(url: &str, headers: &HeaderMap, body: &[u8]) -> Option<Answer> {
+pub fn post(url: &str, headers: &HeaderMap, body: &[u8]) -> Option<Response> {
     let mut headers = headers.clone();
     // The client sets these headers itself.
     for name in [header::HOST, header::CONTENT_LENGTH] {
@@ -139,13 +144,13 @@ fn client() -> &'static reqwest::Client {
     })
 }
 
-fn execute(request: reqwest::RequestBuilder) -> Option<Answer> {
+fn execute(request: reqwest::RequestBuilder) -> Option<Response> {
     wait_for(async {
         let response = request.send().await.ok()?;
         let status = response.status().as_u16();
         let headers = response.headers().clone();
         let body = response.text().await.ok()?;
-        Some(Answer {
+        Some(Response {
             status,
             headers,
             body,

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use rustix::process::getuid;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::wait;
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
@@ -34,7 +34,7 @@ impl SmallDisk {
             &["--user", "--map-root-user", "--mount"]
         };
         let script = "mount -t tmpfs -o mode=700,size=$1 tmpfs \"$2\" && echo mounted && exec sleep infinity";
-        let keeper = Plan::system("unshare")
+        let keeper = ProcessBuilder::system("unshare")
             .args(namespaces)
             .args(["--", "sh", "-c", script, "sh", &bytes.to_string()])
             .args([directory])

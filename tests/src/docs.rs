@@ -8,7 +8,7 @@ use std::path::Path;
 use tempfile::TempDir;
 
 use crate::cli::Done;
-use crate::process::Plan;
+use crate::process::ProcessBuilder;
 use crate::{namespaces, programs};
 
 /// A page's code blocks in one language, in order.
@@ -86,7 +86,7 @@ impl Reader {
 
     /// Prepares a program to run in the reader's environment.
     #[must_use]
-    pub fn plan(&self, program: &str) -> Plan {
+    pub fn plan(&self, program: &str) -> ProcessBuilder {
         let directory = |path: std::path::PathBuf| {
             path.parent()
                 .expect("the path has a parent directory")
@@ -102,7 +102,7 @@ impl Reader {
         let all: OsString =
             std::env::join_paths(all).expect("no directory in PATH contains a colon");
         let client = self.directory().join("client");
-        Plan::new(program)
+        ProcessBuilder::new(program)
             .env("PATH", all)
             .env("PYTHONPATH", client)
             .env("PYTHONDONTWRITEBYTECODE", "1")

@@ -1,4 +1,4 @@
-//! Command prefixes that run a program in its own namespaces, for `Plan::within`.
+//! Command prefixes that run a program in its own namespaces, for `ProcessBuilder::within`.
 
 use std::ffi::OsString;
 use std::net::Ipv4Addr;
@@ -6,7 +6,7 @@ use std::path::Path;
 
 use rustix::process::getuid;
 
-use crate::process::Plan;
+use crate::process::ProcessBuilder;
 
 /// Set for the process that [`enter_network_with`] starts.
 const INSIDE: &str = "VIGILMON_TEST_IN_NAMESPACE";
@@ -41,14 +41,14 @@ pub fn enter_network_with(address: Ipv4Addr) -> bool {
     let test = thread
         .name()
         .expect("the test thread is named after the test");
-    let plan = Plan::new(std::env::current_exe().expect("the test binary has a path"))
+    let builder = ProcessBuilder::new(std::env::current_exe().expect("the test binary has a path"))
         .args(["--exact", test])
         .env(INSIDE, "1")
         .within(&within);
     let settings = std::env::vars().filter(|(name, _)| name.starts_with("VIGILMON_TEST_"));
     // The shared server is unreachable from the namespace.
     let settings = settings.filter(|(name, _)| name != crate::database::SHARED_PORT);
-    let done = plan.command().envs(settings).output();
+    let done = builder.command().envs(settings).output();
     let done = done.expect("unshare can be started");
     let [out, err] = [&done.stdout, &done.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     // A name that matches no test would also exit with 0.

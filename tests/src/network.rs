@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rustix::process::getuid;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::wait;
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
@@ -47,7 +47,7 @@ impl Network {
             true => &["--mount", "--net"],
             false => &["--user", "--map-root-user", "--mount", "--net"],
         };
-        let keeper = Plan::system("unshare")
+        let keeper = ProcessBuilder::system("unshare")
             .args(namespaces)
             .args(["--", "sh", "-ec", SCRIPT, "sh"])
             .args(machines)

@@ -23,7 +23,7 @@ pub fn unprivileged_account() -> Option<u32> {
 }
 
 /// A builder for a child process.
-pub struct Plan {
+pub struct ProcessBuilder {
     program: PathBuf,
     arguments: Vec<OsString>,
     environment: Vec<(OsString, OsString)>,
@@ -32,7 +32,7 @@ pub struct Plan {
     prefix: Vec<OsString>,
 }
 
-impl Plan {
+impl ProcessBuilder {
     /// The program inherits the environment, except for `VIGILMON_*` and `*_PROXY`.
     pub fn new(program: impl Into<PathBuf>) -> Self {
         let program = program.into();

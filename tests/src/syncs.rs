@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::process::Plan;
+use crate::process::ProcessBuilder;
 use crate::programs;
 use crate::up::Options;
 
@@ -26,7 +26,7 @@ impl Syncs {
         let directory =
             TempDir::with_prefix("vigilmon-syncs-").expect("a temporary directory can be created");
         let control = directory.path().join(CONTROL);
-        let output = Plan::system("cc")
+        let output = ProcessBuilder::system("cc")
             .args(["-shared", "-fPIC", "-o", LIBRARY])
             .args([format!("-DCONTROL=\"{}\"", control.display())])
             .args([programs::tests().join("src/syncs.c")])

@@ -142,11 +142,11 @@ impl Quarantine {
     /// Restores the state from the open incidents.
     pub fn new<'a>(thresholds: Thresholds, incidents: impl Iterator<Item = &'a Incident>) -> Self {
         let state = |incident: &Incident| {
-            let (region, facts) = region_of(incident)?;
+            let (region, details) = region_of(incident)?;
             let trust = match is_about_blindness(incident) {
                 true => Trust::Blind,
                 false => Trust::Quarantined {
-                    listed: facts.affected.iter().cloned().collect(),
+                    listed: details.affected.iter().cloned().collect(),
                 },
             };
             Some((
@@ -312,8 +312,8 @@ pub(super) fn is_about_blindness(incident: &Incident) -> bool {
 
 fn region_of(incident: &Incident) -> Option<(Region, &SystemDetails)> {
     match &incident.subject {
-        Subject::System(facts) if incident.reason.code == ReasonCode::RegionQuarantined => {
-            Some((Region::parse(&facts.resource).ok()?, facts))
+        Subject::System(details) if incident.reason.code == ReasonCode::RegionQuarantined => {
+            Some((Region::parse(&details.resource).ok()?, details))
         }
         Subject::System(_) | Subject::Monitor(_) => None,
     }

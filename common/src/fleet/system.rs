@@ -53,10 +53,10 @@ pub fn project_key(project: ProjectId, code: ReasonCode, resource: &str) -> Stri
 #[must_use]
 pub fn key_of(incident: &Incident) -> Option<String> {
     match &incident.subject {
-        Subject::System(facts) => Some(project_key(
-            facts.project,
+        Subject::System(details) => Some(project_key(
+            details.project,
             incident.reason.code,
-            &facts.resource,
+            &details.resource,
         )),
         Subject::Monitor(_) => None,
     }
@@ -93,29 +93,29 @@ pub fn open(incidents: &mut IncidentLog, cause: Cause, epoch: Epoch, now: Time) 
 /// Updates an incident's summary and affected objects without a transition. Returns whether it
 /// changed.
 pub fn revise(incident: &mut Incident, cause: Cause) -> bool {
-    let Subject::System(facts) = &mut incident.subject else {
+    let Subject::System(details) = &mut incident.subject else {
         return false;
     };
     let mut affected = cause.affected;
     affected.truncate(AFFECTED_MAX);
-    if facts.summary == cause.summary && facts.affected == affected {
+    if details.summary == cause.summary && details.affected == affected {
         return false;
     }
-    facts.affected = affected;
+    details.affected = affected;
     incident.reason = Reason::new(cause.code, cause.summary.as_str());
-    facts.summary = cause.summary;
+    details.summary = cause.summary;
     true
 }
 
 /// The region that an incident reports as lost or blind.
 #[must_use]
 pub fn unavailable_region(incident: &Incident) -> Option<Region> {
-    let Subject::System(facts) = &incident.subject else {
+    let Subject::System(details) = &incident.subject else {
         return None;
     };
     let code = incident.reason.code;
     let is_blind = code == ReasonCode::RegionQuarantined && is_about_blindness(incident);
-    Region::parse(&facts.resource)
+    Region::parse(&details.resource)
         .ok()
         .filter(|_| is_blind || code == ReasonCode::RegionLost)
 }
@@ -158,10 +158,10 @@ mod tests {
         let mut incidents = lost(Time::from_secs(10));
         let incident = incidents.open.clone().unwrap();
         assert_eq!(key_of(&incident).as_deref(), Some("region_lost:us-east"));
-        let Subject::System(facts) = &incident.subject else {
+        let Subject::System(details) = &incident.subject else {
             panic!("expected a system incident")
         };
-        assert_eq!(facts.affected.len(), AFFECTED_MAX);
+        assert_eq!(details.affected.len(), AFFECTED_MAX);
         let looking = ActionKind::Acknowledge("looking".to_owned());
         incidents.act("ann".to_owned(), looking, Time::from_secs(11));
         let now = Time::from_secs(12);
@@ -186,11 +186,11 @@ mod tests {
         };
         assert!(revise(&mut incident, cause(&["api", "web"])));
         assert!(!revise(&mut incident, cause(&["api", "web"])));
-        let Subject::System(facts) = &incident.subject else {
+        let Subject::System(details) = &incident.subject else {
             panic!("expected a system incident")
         };
-        assert_eq!(facts.affected, ["api", "web"]);
-        assert_eq!(facts.summary, "2 suffer");
+        assert_eq!(details.affected, ["api", "web"]);
+        assert_eq!(details.summary, "2 suffer");
         assert_eq!(incident.reason.text, "2 suffer");
         assert_eq!(incident.seq(), 1);
     }

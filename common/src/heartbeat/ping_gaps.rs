@@ -59,8 +59,8 @@ fn deadline(heartbeat: &Heartbeat, incident: &Incident, from: Time) -> Option<Ti
     } else {
         let mut transitions = incident.transitions.iter();
         let opened = transitions.find(|it| it.kind == TransitionKind::Opened)?;
-        let facts = opened.evidence.as_ref()?.heartbeat.as_ref()?;
-        (&facts.schedule, facts.grace)
+        let details = opened.evidence.as_ref()?.heartbeat.as_ref()?;
+        (&details.schedule, details.grace)
     };
     let due = match schedule {
         Schedule::Every(every) => from + *every,

@@ -187,7 +187,7 @@ pub fn monitor_of(incident: &Incident) -> Option<MonitorId> {
 
 const fn details(incident: &Incident) -> Option<&MonitorDetails> {
     match &incident.subject {
-        Subject::Monitor(facts) => Some(facts),
+        Subject::Monitor(details) => Some(details),
         Subject::System(_) => None,
     }
 }

@@ -47,9 +47,10 @@ impl IncidentFilter {
     #[must_use]
     pub fn matches_subject(&self, subject: &Subject) -> bool {
         match subject {
-            Subject::Monitor(facts) => {
-                self.monitor.is_none_or(|id| id == facts.id)
-                    && (self.labeled.contains(&facts.id) || has_labels(&facts.labels, &self.labels))
+            Subject::Monitor(details) => {
+                self.monitor.is_none_or(|id| id == details.id)
+                    && (self.labeled.contains(&details.id)
+                        || has_labels(&details.labels, &self.labels))
             }
             Subject::System(_) => self.monitor.is_none() && self.labels.is_empty(),
         }
@@ -79,7 +80,7 @@ mod tests {
     }
 
     fn incident(start: i64, end: Option<i64>) -> Incident {
-        let facts = MonitorDetails {
+        let details = MonitorDetails {
             id: MONITOR,
             name: "api".to_owned(),
             kind: "http".to_owned(),
@@ -94,7 +95,7 @@ mod tests {
             IncidentId::from_bytes([2; 16]),
             Scope::Global,
             Severity::Critical,
-            Subject::Monitor(facts),
+            Subject::Monitor(details),
             Reason::new(ReasonCode::HeartbeatMissed, ""),
             start,
             start,

@@ -62,8 +62,8 @@ impl Incident {
     }
 
     /// Applies an edit of the monitor or heartbeat. Returns whether the incident changed.
-    pub(crate) fn set_subject(&mut self, facts: MonitorDetails, severity: Severity) -> bool {
-        let subject = Subject::Monitor(facts);
+    pub(crate) fn set_subject(&mut self, details: MonitorDetails, severity: Severity) -> bool {
+        let subject = Subject::Monitor(details);
         let has_changed = self.subject != subject || self.severity != severity;
         self.subject = subject;
         self.severity = severity;

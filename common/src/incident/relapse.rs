@@ -126,8 +126,8 @@ impl Transition {
     #[must_use]
     pub fn is_relapse(&self) -> bool {
         let is_down = |evidence: &Evidence| {
-            if let Some(facts) = &evidence.heartbeat {
-                return facts.state == HeartbeatStatus::Down;
+            if let Some(details) = &evidence.heartbeat {
+                return details.state == HeartbeatStatus::Down;
             }
             let regions = evidence.regions.iter();
             let failing = regions.filter(|it| it.vote_state == VoteState::Failing);

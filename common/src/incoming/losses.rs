@@ -165,21 +165,21 @@ impl Losses {
 
     /// Continues the cause of an open `alerts_unreported` incident after a start. Ignores other incidents.
     pub fn adopt(&mut self, incident: &Incident, now: Now) {
-        let Subject::System(facts) = &incident.subject else {
+        let Subject::System(details) = &incident.subject else {
             return;
         };
         let is_own = incident.is_open() && incident.reason.code == ReasonCode::AlertsUnreported;
         if let Some(loss) = Loss::ALL
             .into_iter()
-            .find(|it| is_own && it.resource() == facts.resource)
+            .find(|it| is_own && it.resource() == details.resource)
         {
             let report = LossReport {
-                names: facts.affected.clone(),
+                names: details.affected.clone(),
                 kinds: BTreeMap::new(),
                 joined: incident.decided_at,
                 seen_at: now.steady,
             };
-            self.0.insert((facts.project, loss), report);
+            self.0.insert((details.project, loss), report);
         }
     }
 

@@ -360,20 +360,20 @@ mod tests {
                 "status": value, "startsAt": value, "generatorURL": value, "fingerprint": value, "labels": labels,
                 "annotations": {"summary": value, "description": value, &long: value, "grafana_state_reason": value, "runbook_url": "javascript:alert(1)"},
             }));
-            let facts = &alert.details;
+            let details = &alert.details;
             assert_eq!(
                 (alert.is_firing, alert.severity),
                 (true, Severity::Critical)
             );
-            assert!((1..=NAME_MAX).contains(&facts.name.chars().count()));
-            assert!(facts.labels.len() <= 512 + 3 && facts.labels["incoming"] == "true");
-            let texts = facts.labels.iter().flat_map(|(key, value)| [key, value]);
-            for text in texts.chain([&facts.name, &alert.reason.text]) {
+            assert!((1..=NAME_MAX).contains(&details.name.chars().count()));
+            assert!(details.labels.len() <= 512 + 3 && details.labels["incoming"] == "true");
+            let texts = details.labels.iter().flat_map(|(key, value)| [key, value]);
+            for text in texts.chain([&details.name, &alert.reason.text]) {
                 assert!(text.chars().count() <= 300 && !text.contains(char::is_control));
             }
-            let description = facts.annotations.description().unwrap_or_default();
+            let description = details.annotations.description().unwrap_or_default();
             assert!(description.chars().count() <= DESCRIPTION_MAX);
-            assert_eq!(facts.annotations.runbook_url(), None);
+            assert_eq!(details.annotations.runbook_url(), None);
         }
         assert_eq!(
             parse(json!({"labels": 5, "annotations": []})).details.name,

@@ -17,9 +17,9 @@ const FIRST: [&str; 4] = [LABEL.0, ID_LABEL, RULE_LABEL, "severity"];
 /// As many of an alert's labels as a silence accepts. `None` unless it is an alert with a rule, because the
 /// selector could otherwise match unrelated alerts.
 #[must_use]
-pub fn selector(facts: &MonitorDetails) -> Option<BTreeMap<String, String>> {
-    rule(&facts.labels).filter(|_| facts.is_incoming())?;
-    let mut labels = Vec::from_iter(facts.labels.clone());
+pub fn selector(details: &MonitorDetails) -> Option<BTreeMap<String, String>> {
+    rule(&details.labels).filter(|_| details.is_incoming())?;
+    let mut labels = Vec::from_iter(details.labels.clone());
     labels.retain(is_accepted);
     labels.sort_by_key(|(key, _)| (!FIRST.contains(&key.as_str()), key.len()));
     Some(labels.into_iter().take(LABELS_MAX).collect())

@@ -29,7 +29,7 @@ impl Exclusion {
     /// The exclusion of an incident. `None` for a system incident, and for one that is open.
     #[must_use]
     pub fn of(incident: &Incident) -> Option<Self> {
-        let Subject::Monitor(facts) = &incident.subject else {
+        let Subject::Monitor(details) = &incident.subject else {
             return None;
         };
         // An instantaneous outage counts too, so the period must contain its millisecond.
@@ -49,11 +49,11 @@ impl Exclusion {
             (period.from, period.to) = (parts.first()?.from, parts.last()?.to);
         }
         Some(Self {
-            monitor: facts.id,
+            monitor: details.id,
             incident: incident.id,
             period,
             parts,
-            project: facts.project,
+            project: details.project,
         })
     }
 
@@ -69,7 +69,7 @@ impl MaintenanceLog {
     #[must_use]
     pub fn is_excluded(&self, incident: &Incident) -> bool {
         match &incident.subject {
-            Subject::Monitor(facts) => self.exclusions.contains_key(&(facts.id, incident.id)),
+            Subject::Monitor(details) => self.exclusions.contains_key(&(details.id, incident.id)),
             Subject::System(_) => false,
         }
     }

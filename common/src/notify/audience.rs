@@ -53,13 +53,14 @@ impl Audience {
     #[must_use]
     pub fn of(spec: &CompactSpec, routing: &Routing, now: Time) -> Self {
         let channels = channels(spec, routing);
-        let is_silenced = |to: &ChannelId| silenced(&case(spec), Some(*to), routing, now).is_some();
+        let is_silenced =
+            |to: &ChannelId| silenced(&input(spec), Some(*to), routing, now).is_some();
         Self {
             severity: spec.severity,
             silenced: channels.iter().copied().filter(is_silenced).collect(),
             channels,
             routes: routes(spec, routing).collect(),
-            is_excluded: excluding_route(&case(spec), &spec.notify, routing).is_some(),
+            is_excluded: excluding_route(&input(spec), &spec.notify, routing).is_some(),
         }
     }
 
@@ -102,7 +103,7 @@ impl Audience {
 #[must_use]
 pub fn monitors_of(incident: &Incident) -> Option<&[String]> {
     match &incident.subject {
-        Subject::System(facts) if incident.scheduled.has_audience => Some(&facts.affected),
+        Subject::System(details) if incident.scheduled.has_audience => Some(&details.affected),
         // Earlier versions stored outages without the field.
         Subject::System(_) | Subject::Monitor(_) => outages::monitors_of(incident),
     }
@@ -110,20 +111,20 @@ pub fn monitors_of(incident: &Incident) -> Option<&[String]> {
 
 /// The global incident that a monitor would have with a quorum.
 #[must_use]
-pub fn case(spec: &CompactSpec) -> MatchInput<'_> {
+pub fn input(spec: &CompactSpec) -> MatchInput<'_> {
     MatchInput::outage(&spec.name, &spec.labels, spec.severity)
 }
 
 /// The channels that are notified immediately, unless they are silenced.
 pub(super) fn channels(spec: &CompactSpec, routing: &Routing) -> BTreeSet<ChannelId> {
-    outage_channels(&case(spec), &spec.notify, routing)
+    outage_channels(&input(spec), &spec.notify, routing)
 }
 
 fn routes(spec: &CompactSpec, routing: &Routing) -> impl Iterator<Item = RouteId> {
     let escalates = |route: &&Route| {
         (!route.then.is_empty() || route.remind.is_some())
             && includes_event(&route.events, event::OPENED)
-            && mismatches(route, &case(spec)).next().is_none()
+            && mismatches(route, &input(spec)).next().is_none()
     };
     routing.routes.values().filter(escalates).map(|it| it.id)
 }
@@ -135,7 +136,7 @@ pub fn is_covered(spec: &CompactSpec, ancestors: &[Outage], routing: &Routing) -
     if ancestors.is_empty() {
         return false;
     }
-    let mut own = select_channels(&case(spec), &spec.notify, routing);
+    let mut own = select_channels(&input(spec), &spec.notify, routing);
     own.retain(|(_, by)| includes_event(by.events(), event::OPENED));
     let own: BTreeSet<ChannelId> = match own.is_empty() {
         true => channels(spec, routing),
@@ -144,7 +145,7 @@ pub fn is_covered(spec: &CompactSpec, ancestors: &[Outage], routing: &Routing) -
     let is_notified = |to: &ChannelId| ancestors.iter().any(|it| it.channels.contains(to));
     let escalates = |to: &ChannelId| ancestors.iter().any(|it| it.escalation.contains(to));
     own.iter().all(is_notified)
-        && steps(&case(spec), routing).all(|it| is_notified(&it.channel) || escalates(&it.channel))
+        && steps(&input(spec), routing).all(|it| is_notified(&it.channel) || escalates(&it.channel))
 }
 
 /// A copy of `routing` in which the escalating routes of these monitors match a system incident.
@@ -175,7 +176,7 @@ pub fn postponed(
 ) -> Option<OutboxEntry> {
     let silences = failing
         .iter()
-        .map(|it| silenced(&case(it), Some(entry.channel), routing, now));
+        .map(|it| silenced(&input(it), Some(entry.channel), routing, now));
     let silences: Vec<_> = silences.collect::<Option<_>>()?;
     Some(match silences.into_iter().min_by_key(|by| by.until) {
         Some(by) => Reason::Silence(by).hold(entry.clone(), now),

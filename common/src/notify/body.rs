@@ -467,17 +467,17 @@ fn reason_part(reason: &Reason) -> ReasonPart {
     }
 }
 
-fn monitor_part(facts: &MonitorDetails) -> MonitorPart {
+fn monitor_part(details: &MonitorDetails) -> MonitorPart {
     MonitorPart {
-        id: facts.id.to_string(),
-        name: facts.name.clone(),
-        kind: facts.kind.clone(),
-        target: Some(facts.target.clone()).filter(|target| !target.is_empty()),
-        invert: facts.invert,
-        labels: facts.labels.clone(),
-        description: facts.annotations.description().map(str::to_owned),
-        runbook_url: facts.annotations.runbook_url().map(str::to_owned),
-        source_url: facts.annotations.source_url().map(str::to_owned),
+        id: details.id.to_string(),
+        name: details.name.clone(),
+        kind: details.kind.clone(),
+        target: Some(details.target.clone()).filter(|target| !target.is_empty()),
+        invert: details.invert,
+        labels: details.labels.clone(),
+        description: details.annotations.description().map(str::to_owned),
+        runbook_url: details.annotations.runbook_url().map(str::to_owned),
+        source_url: details.annotations.source_url().map(str::to_owned),
         dependents: None,
     }
 }
@@ -521,12 +521,12 @@ fn transition_part(transition: &Transition) -> TransitionPart {
 
 fn subject(subject: &Subject) -> (Option<MonitorPart>, Option<SystemPart>) {
     match subject {
-        Subject::Monitor(facts) => (Some(monitor_part(facts)), None),
-        Subject::System(facts) => {
+        Subject::Monitor(details) => (Some(monitor_part(details)), None),
+        Subject::System(details) => {
             let system = SystemPart {
-                about: facts.resource.clone(),
-                summary: facts.summary.clone(),
-                affected: facts.affected.clone(),
+                about: details.resource.clone(),
+                summary: details.summary.clone(),
+                affected: details.affected.clone(),
             };
             (None, Some(system))
         }

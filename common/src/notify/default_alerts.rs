@@ -80,13 +80,13 @@ fn recipients(routing: &Routing) -> [BTreeSet<ChannelId>; 2] {
     let monitor = (Scope::Global, MatchSubject::Monitor { name: "", labels });
     [monitor, (Scope::System, MatchSubject::System)].map(|(scope, about)| {
         let all = Severity::ALL.into_iter().flat_map(|severity| {
-            let case = MatchInput {
+            let input = MatchInput {
                 severity,
                 scope,
                 subject: about,
                 warning: None,
             };
-            select_channels(&case, &[], routing)
+            select_channels(&input, &[], routing)
         });
         let by_default = all.filter(|(_, rule)| matches!(rule, SelectionRule::Default));
         by_default.map(|(id, _)| id).collect()

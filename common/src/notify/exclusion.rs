@@ -30,17 +30,17 @@ const VALUES_MAX: usize = 10;
 /// monitor's own `notify` list selects a channel for the opening.
 #[must_use]
 pub fn excluding_route<'a>(
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     notify: &[ChannelId],
     routing: &'a Routing,
 ) -> Option<&'a Route> {
     let exists = routing.routes.values().any(Route::is_to_nobody);
-    if !exists || !notify.is_empty() || matches!(case.subject, MatchSubject::System) {
+    if !exists || !notify.is_empty() || matches!(input.subject, MatchSubject::System) {
         return None;
     }
     let (to_nobody, others): (Vec<_>, Vec<_>) =
-        matching_routes(case, routing).partition(|it| it.is_to_nobody());
-    let first_event = case.warning.unwrap_or(event::OPENED);
+        matching_routes(input, routing).partition(|it| it.is_to_nobody());
+    let first_event = input.warning.unwrap_or(event::OPENED);
     let is_routed = others
         .iter()
         .any(|it| includes_event(&it.events, first_event));
@@ -81,13 +81,13 @@ pub fn omitted_alerts_warning(route: &Route, routing: &Routing) -> Option<String
         let mut labels: BTreeMap<String, String> = required.clone();
         labels.insert(matcher.key.clone(), value.to_owned());
         let alert = Alert::with_labels(&labels);
-        let case = MatchInput::alert(&alert.details.labels, alert.severity);
+        let input = MatchInput::alert(&alert.details.labels, alert.severity);
         let shown = labels
             .iter()
             .map(|(key, it)| Matcher::equal(key, it).to_string());
-        let is_unmatched = matching_routes(&case, routing).next().is_none();
-        let is_left_out = mismatches(route, &case).eq([Mismatch::Label(matcher)]);
-        (is_left_out && is_unmatched && is_omitted(&case, routing))
+        let is_unmatched = matching_routes(&input, routing).next().is_none();
+        let is_left_out = mismatches(route, &input).eq([Mismatch::Label(matcher)]);
+        (is_left_out && is_unmatched && is_omitted(&input, routing))
             .then(|| Vec::from_iter(shown).join(", "))
     });
     let omitted = Vec::from_iter(omitted).join(" or ");

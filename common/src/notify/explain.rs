@@ -116,7 +116,7 @@ pub fn explain(monitor: &Monitor, routing: &Routing) -> Vec<Explanation> {
         subject: about,
         warning: None,
     });
-    let of = |case| of_case(&case, &monitor.spec.notify, routing);
+    let of = |input| of_input(&input, &monitor.spec.notify, routing);
     cases.map(of).collect()
 }
 
@@ -134,13 +134,13 @@ pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation
         .has_expiry_warnings()
         .then(|| warnings::expiry_event(is_domain));
     let of = |word| {
-        let case = MatchInput {
+        let input = MatchInput {
             warning: Some(word),
             ..MatchInput::outage(&spec.name, &spec.labels, spec.severity.lower())
         };
-        let mut explanation = of_case(&case, &spec.notify, routing);
+        let mut explanation = of_input(&input, &spec.notify, routing);
         for mut notified in immediate_channels(
-            warnings::outage_routes(&case, spec.severity, routing),
+            warnings::outage_routes(&input, spec.severity, routing),
             routing,
         ) {
             explanation
@@ -173,8 +173,8 @@ fn can_fail_intermittently(spec: &MonitorSpec) -> bool {
 #[must_use]
 pub fn explain_heartbeat(heartbeat: &Heartbeat, routing: &Routing) -> Vec<Explanation> {
     let spec = &heartbeat.spec;
-    let case = MatchInput::outage(&spec.name, &spec.labels, spec.severity);
-    vec![of_case(&case, &spec.notify, routing)]
+    let input = MatchInput::outage(&spec.name, &spec.labels, spec.severity);
+    vec![of_input(&input, &spec.notify, routing)]
 }
 
 /// The alert that a sender's `labels` would open, and its routing.
@@ -185,9 +185,9 @@ pub fn explain_alert(
     now: Time,
 ) -> (Alert, Explanation) {
     let alert = Alert::with_labels(labels);
-    let case = MatchInput::alert(&alert.details.labels, alert.severity);
-    let mut explanation = of_case(&case, &[], routing);
-    if is_omitted(&case, routing) {
+    let input = MatchInput::alert(&alert.details.labels, alert.severity);
+    let mut explanation = of_input(&input, &[], routing);
+    if is_omitted(&input, routing) {
         let recipients = system::expected_recipients(Severity::Critical, routing);
         let channels = recipients.iter().filter_map(|id| routing.channels.get(id));
         let names = BTreeSet::from_iter(channels.map(|it| it.name.as_str()));
@@ -195,7 +195,7 @@ pub fn explain_alert(
             true => "no channel".to_owned(),
             false => Vec::from_iter(names).join(", "),
         };
-        let delay = silenced(&case, None, routing, now).map_or("", |_| " after its silence");
+        let delay = silenced(&input, None, routing, now).map_or("", |_| " after its silence");
         explanation.note = Some(format!(
             "a system incident would report this alert{delay} to {names} (once for each kind of \
              alert, and at most every ten minutes)"
@@ -211,13 +211,13 @@ pub fn explain_incident(
     notify: &[ChannelId],
     routing: &Routing,
 ) -> Explanation {
-    of_case(&MatchInput::of(incident), notify, routing)
+    of_input(&MatchInput::of(incident), notify, routing)
 }
 
-fn of_case(case: &MatchInput<'_>, notify: &[ChannelId], routing: &Routing) -> Explanation {
-    let mut notified = immediate_channels(select_channels(case, notify, routing), routing);
-    if case.warning.is_none() {
-        notified.extend(escalation_channels(case, &notified, routing));
+fn of_input(input: &MatchInput<'_>, notify: &[ChannelId], routing: &Routing) -> Explanation {
+    let mut notified = immediate_channels(select_channels(input, notify, routing), routing);
+    if input.warning.is_none() {
+        notified.extend(escalation_channels(input, &notified, routing));
     }
     for selected in &mut notified {
         add_rotations(selected, notify, routing);
@@ -225,8 +225,8 @@ fn of_case(case: &MatchInput<'_>, notify: &[ChannelId], routing: &Routing) -> Ex
     let mut routes: Vec<&Route> = routing.routes.values().collect();
     routes.sort_by(|a, b| a.name.cmp(&b.name));
     let unmatched = routes.into_iter().filter_map(|route| {
-        let mismatches: Vec<MismatchReason> = mismatches(route, case)
-            .map(|mismatch| describe_mismatch(route, case, mismatch))
+        let mismatches: Vec<MismatchReason> = mismatches(route, input)
+            .map(|mismatch| describe_mismatch(route, input, mismatch))
             .collect();
         (!mismatches.is_empty()).then_some(UnmatchedRoute {
             route: route.id,
@@ -234,12 +234,12 @@ fn of_case(case: &MatchInput<'_>, notify: &[ChannelId], routing: &Routing) -> Ex
         })
     });
     Explanation {
-        scope: case.scope,
-        severity: case.severity,
-        warning: case.warning,
+        scope: input.scope,
+        severity: input.severity,
+        warning: input.warning,
         passed: unmatched.collect(),
         selected: notified,
-        note: excluding_route(case, notify, routing)
+        note: excluding_route(input, notify, routing)
             .map(|route| format!("route {} notifies nobody", route.name)),
     }
 }
@@ -297,7 +297,7 @@ fn immediate_channels(
 }
 
 fn escalation_channels(
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     immediate: &[SelectedChannel],
     routing: &Routing,
 ) -> Vec<SelectedChannel> {
@@ -305,7 +305,7 @@ fn escalation_channels(
         let mut notified = immediate.iter().filter(|h| h.channel == channel);
         notified.any(|h| notifies_before_resolution(&h.events))
     };
-    let merged = steps::earliest(case, routing, is_notified);
+    let merged = steps::earliest(input, routing, is_notified);
     let mut later: Vec<SelectedChannel> = merged
         .into_iter()
         .map(|(channel, merged)| SelectedChannel {
@@ -327,7 +327,7 @@ fn notifies_before_resolution(events: &[String]) -> bool {
 
 fn describe_mismatch(
     route: &Route,
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     mismatch: Mismatch<'_>,
 ) -> MismatchReason {
     let (matcher, text) = match mismatch {
@@ -346,18 +346,18 @@ fn describe_mismatch(
             };
             (
                 "scope",
-                format!("matches only {merged} (not {})", case.scope),
+                format!("matches only {merged} (not {})", input.scope),
             )
         }
         Mismatch::Severity => {
             let merged = list(&route.severity);
-            let text = format!("matches only {merged} (not {})", case.severity);
+            let text = format!("matches only {merged} (not {})", input.severity);
             ("severity", text)
         }
         Mismatch::Monitor => ("monitor", format!("matches only {}", list(&route.monitors))),
         Mismatch::Label(required) => {
             let key = &required.key;
-            let has = match case.subject {
+            let has = match input.subject {
                 MatchSubject::Monitor { name, labels } => {
                     let noun = if name.is_empty() { "alert" } else { "monitor" };
                     match labels.get(key) {

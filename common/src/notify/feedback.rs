@@ -32,11 +32,11 @@ fn has_global_only_recipient(incident: &Incident, routing: &Routing) -> bool {
     if incident.last_narrowing().is_none() {
         return false;
     }
-    let case = MatchInput::of(incident);
-    let immediate = select_channels(&case, &[], routing)
+    let input = MatchInput::of(incident);
+    let immediate = select_channels(&input, &[], routing)
         .into_iter()
         .map(|it| it.0);
-    let selected = Vec::from_iter(immediate.chain(steps(&case, routing).map(|it| it.channel)));
+    let selected = Vec::from_iter(immediate.chain(steps(&input, routing).map(|it| it.channel)));
     // A member who is off duty now was selected by the route of their rotation.
     let is_selected = |channel: ChannelId| {
         selected.contains(&channel)

@@ -134,13 +134,13 @@ impl Gaps {
 
 /// Whether a monitor's warnings of this event reach a channel.
 fn is_warned(monitor: &Watched<'_>, event: &'static str, cache: &mut RoutingCache<'_>) -> bool {
-    let case = MatchInput {
+    let input = MatchInput {
         warning: Some(event),
         ..MatchInput::outage(monitor.name, monitor.labels, monitor.severity.lower())
     };
     cache.get(monitor, event, |routing| {
-        !select_channels(&case, monitor.notify, routing).is_empty()
-            || !outage_routes(&case, monitor.severity, routing).is_empty()
+        !select_channels(&input, monitor.notify, routing).is_empty()
+            || !outage_routes(&input, monitor.severity, routing).is_empty()
     })
 }
 

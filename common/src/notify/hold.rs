@@ -47,14 +47,14 @@ pub enum Reason<'a> {
 /// Returns why a notification of this kind to this channel is held, or `None` if it is sent.
 #[must_use]
 pub fn reason<'a>(
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     (channel, kind): (ChannelId, Kind),
     dependencies: &'a Dependencies,
     checks: Checks,
     routing: &'a Routing,
     now: Time,
 ) -> Option<Reason<'a>> {
-    if let Some(silence) = silenced(case, Some(channel), routing, now) {
+    if let Some(silence) = silenced(input, Some(channel), routing, now) {
         return Some(Reason::Silence(silence));
     }
     if let Some(ancestor) = dependencies::holder_in(dependencies, channel, kind) {
@@ -106,9 +106,9 @@ pub fn await_checks(
     if checks == Checks::Failing || incident.status != IncidentStatus::Open {
         return None;
     }
-    let (case, dependencies) = (MatchInput::of(incident), &incident.scheduled.dependencies);
+    let (input, dependencies) = (MatchInput::of(incident), &incident.scheduled.dependencies);
     let reason = reason(
-        &case,
+        &input,
         (entry.channel, kind),
         dependencies,
         checks,

@@ -91,14 +91,14 @@ impl<'a> MatchInput<'a> {
     #[must_use]
     pub const fn of(incident: &'a Incident) -> Self {
         let about = match &incident.subject {
-            Subject::Monitor(facts) => MatchSubject::Monitor {
+            Subject::Monitor(details) => MatchSubject::Monitor {
                 // A route or silence that lists a monitor must not match an alert of that name.
-                name: if facts.is_incoming() {
+                name: if details.is_incoming() {
                     ""
                 } else {
-                    facts.name.as_str()
+                    details.name.as_str()
                 },
-                labels: &facts.labels,
+                labels: &details.labels,
             },
             Subject::System(_) => MatchSubject::System,
         };
@@ -156,23 +156,23 @@ pub struct SelectedStep<'a> {
 /// The failed matchers of a route, evaluated lazily with the labels last. Empty if the route matches.
 pub fn mismatches<'a>(
     route: &'a Route,
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
 ) -> impl Iterator<Item = Mismatch<'a>> {
     let names_system = route.events.iter().any(|e| e == event::SYSTEM);
-    let fits = match case.warning {
+    let fits = match input.warning {
         Some(word) => includes_event(&route.events, word),
         None => event::OF_INCIDENTS
             .iter()
             .any(|word| includes_event(&route.events, word)),
     };
-    let (event_fits, scope_fits) = match case.subject {
+    let (event_fits, scope_fits) = match input.subject {
         MatchSubject::System => (names_system, true),
         MatchSubject::Monitor { .. } if route.scopes.is_empty() => {
-            (fits, case.scope == Scope::Global)
+            (fits, input.scope == Scope::Global)
         }
-        MatchSubject::Monitor { .. } => (fits, route.scopes.contains(&case.scope)),
+        MatchSubject::Monitor { .. } => (fits, route.scopes.contains(&input.scope)),
     };
-    let labels = match case.subject {
+    let labels = match input.subject {
         MatchSubject::Monitor { labels, .. } => Some(labels),
         MatchSubject::System => None,
     };
@@ -182,7 +182,7 @@ pub fn mismatches<'a>(
     event
         .into_iter()
         .chain((!scope_fits).then_some(Mismatch::Scope))
-        .chain(shared_mismatches(&route.severity, &route.monitors, case))
+        .chain(shared_mismatches(&route.severity, &route.monitors, input))
         .chain(failed.map(|it| Mismatch::Label(&it.matcher)))
 }
 
@@ -190,11 +190,11 @@ pub fn mismatches<'a>(
 pub(super) fn shared_mismatches<'a>(
     severity: &[Severity],
     monitors: &[Name],
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
 ) -> impl Iterator<Item = Mismatch<'a>> + use<'a> {
-    let severity_matches = severity.is_empty() || severity.contains(&case.severity);
+    let severity_matches = severity.is_empty() || severity.contains(&input.severity);
     let monitor_matches = monitors.is_empty()
-        || match case.subject {
+        || match input.subject {
             MatchSubject::Monitor { name, .. } => monitors.iter().any(|m| m.as_str() == name),
             MatchSubject::System => false,
         };
@@ -215,14 +215,14 @@ pub struct Silenced<'a> {
 /// The matching silences that are active at `at`, for any channel. System incidents are never
 /// silenced.
 pub fn silences<'a>(
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     routing: &'a Routing,
     at: Time,
 ) -> impl Iterator<Item = Silenced<'a>> {
     let matching = routing
         .silences
         .iter()
-        .filter(|one| silence_matches(one, case));
+        .filter(|one| silence_matches(one, input));
     matching.filter_map(move |silence| {
         Some(Silenced {
             silence,
@@ -235,7 +235,7 @@ pub fn silences<'a>(
 /// all channels.
 #[must_use]
 pub fn silenced<'a>(
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     channel: Option<ChannelId>,
     routing: &'a Routing,
     at: Time,
@@ -244,7 +244,7 @@ pub fn silenced<'a>(
         let channels = &active.silence.channels;
         channels.is_empty() || channel.is_some_and(|channel| channels.contains(&channel))
     };
-    silences(case, routing, at)
+    silences(input, routing, at)
         .filter(covers)
         .max_by_key(|active| active.until)
 }
@@ -281,20 +281,20 @@ impl Routing {
 }
 
 #[must_use]
-pub fn silence_matches(silence: &Silence, case: &MatchInput<'_>) -> bool {
-    matches!(case.subject, MatchSubject::Monitor { labels, .. } if has_labels(labels, &silence.labels))
-        && shared_mismatches(&silence.severity, &silence.monitors, case)
+pub fn silence_matches(silence: &Silence, input: &MatchInput<'_>) -> bool {
+    matches!(input.subject, MatchSubject::Monitor { labels, .. } if has_labels(labels, &silence.labels))
+        && shared_mismatches(&silence.severity, &silence.monitors, input)
             .next()
             .is_none()
 }
 
 /// The shortest reminder delay among the matching routes that notify or escalate to a channel.
 pub(super) fn reminds_after(
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     channel: ChannelId,
     routing: &Routing,
 ) -> Option<Duration> {
-    matching_routes(case, routing)
+    matching_routes(input, routing)
         .filter(|route| route.remind.is_some() && routing.selects(route, channel))
         .filter_map(|route| route.remind)
         .min()
@@ -304,29 +304,29 @@ pub(super) fn reminds_after(
 /// monitor's own list.
 #[must_use]
 pub fn select_channels<'a>(
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     notify: &[ChannelId],
     routing: &'a Routing,
 ) -> Vec<(ChannelId, SelectionRule<'a>)> {
-    let by_route = matching_routes(case, routing).flat_map(|route| {
+    let by_route = matching_routes(input, routing).flat_map(|route| {
         let to = routing.expand(&route.to).into_iter();
         to.map(move |channel| (channel, SelectionRule::Route(route)))
     });
-    let is_accepted = |(channel, _): &(ChannelId, _)| routing.accepts(*channel, case);
+    let is_accepted = |(channel, _): &(ChannelId, _)| routing.accepts(*channel, input);
     let mut selections: Vec<_> = by_route.filter(is_accepted).collect();
     let everybody = || {
-        let all = routing.default_recipients(case);
+        let all = routing.default_recipients(input);
         all.map(|channel| (channel, SelectionRule::Default))
     };
-    match case.subject {
+    match input.subject {
         MatchSubject::System => {
             if selections.is_empty() {
                 selections.extend(everybody());
             }
         }
-        MatchSubject::Monitor { .. } if case.scope != Scope::Global => {}
+        MatchSubject::Monitor { .. } if input.scope != Scope::Global => {}
         MatchSubject::Monitor { .. } if routing.has_default_routing() && notify.is_empty() => {
-            if excluding_route(case, notify, routing).is_none() {
+            if excluding_route(input, notify, routing).is_none() {
                 selections.extend(everybody());
             }
         }
@@ -341,20 +341,20 @@ pub fn select_channels<'a>(
 
 /// The escalation steps of all matching routes, except routes that exclude the opening event.
 pub fn steps<'a>(
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     routing: &'a Routing,
 ) -> impl Iterator<Item = SelectedStep<'a>> + use<'a> {
-    let opening_event = match case.subject {
+    let opening_event = match input.subject {
         MatchSubject::Monitor { .. } => event::OPENED,
         MatchSubject::System => event::SYSTEM,
     };
     let mut selections = Vec::new();
     for route in
-        matching_routes(case, routing).filter(|it| includes_event(&it.events, opening_event))
+        matching_routes(input, routing).filter(|it| includes_event(&it.events, opening_event))
     {
         for (number, step) in (1..).zip(&route.then) {
             let to = routing.expand(&step.to).into_iter();
-            let to = to.filter(|channel| routing.accepts(*channel, case));
+            let to = to.filter(|channel| routing.accepts(*channel, input));
             selections.extend(to.map(|channel| SelectedStep {
                 channel,
                 after: step.after,
@@ -367,11 +367,11 @@ pub fn steps<'a>(
 }
 
 pub(super) fn matching_routes<'a>(
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     routing: &'a Routing,
 ) -> impl Iterator<Item = &'a Route> {
     let routes = routing.routes.values();
-    routes.filter(|route| mismatches(route, case).next().is_none())
+    routes.filter(|route| mismatches(route, input).next().is_none())
 }
 
 /// Whether an event filter includes `event`. An empty filter includes everything.

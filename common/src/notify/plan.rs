@@ -266,13 +266,13 @@ fn skip_off_duty(
     if !routing.has_rotations() {
         return;
     }
-    let (mut selected, case) = (routing.expand(notify), MatchInput::of(incident));
+    let (mut selected, input) = (routing.expand(notify), MatchInput::of(incident));
     selected.extend(selected_channels(incident, notify, routing).into_keys());
-    selected.extend(matching::steps(&case, routing).map(|step| step.channel));
+    selected.extend(matching::steps(&input, routing).map(|step| step.channel));
     let paged: BTreeSet<ChannelId> = messages
         .iter()
         .map(|(channel, _)| *channel)
-        .filter(|it| routing.delivers(*it, &case))
+        .filter(|it| routing.delivers(*it, &input))
         .filter(|it| hold::while_failing(incident, (*it, Kind::Opening), routing, now).is_none())
         .collect();
     messages.retain(|&(channel, event)| {

@@ -131,11 +131,11 @@ pub(super) fn fire(
     if let Some(part) = &mut body.data.incident {
         part.up_seconds = incident.up_spans.total(now).map(Seconds);
     }
-    let case = MatchInput::of(incident);
+    let input = MatchInput::of(incident);
     let handoffs = &incident.scheduled.handoffs;
     let is_returning =
         handoffs.returning.contains(&entry.channel) && routing.is_on_duty(entry.channel);
-    if !is_returning && reminds_after(&case, entry.channel, routing).is_none() {
+    if !is_returning && reminds_after(&input, entry.channel, routing).is_none() {
         let reason = match routing.on_call.is_off_duty(entry.channel) {
             true => "the channel is no longer on call",
             false => "no matching route has reminders enabled",

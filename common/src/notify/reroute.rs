@@ -274,7 +274,7 @@ pub(super) fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
                 .all(|it| it.kind != ScheduledKind::Held);
     }
     let copied = scheduled.handoffs.copies.iter().map(|(to, _)| *to);
-    let case = MatchInput::of(incident);
+    let input = MatchInput::of(incident);
     let covered = scheduled
         .entries
         .iter()
@@ -283,7 +283,7 @@ pub(super) fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
     !notified
         .chain(copied)
         .chain(covered)
-        .any(|it| routing.delivers(it, &case))
+        .any(|it| routing.delivers(it, &input))
 }
 
 pub(super) fn missing_steps(

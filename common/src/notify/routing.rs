@@ -116,10 +116,10 @@ impl Routing {
 
     /// Whether a channel's type sends nothing for a case. A call channel skips everything but critical
     /// incidents, and a service that keeps one alert per incident skips warnings.
-    pub(super) fn skips(&self, id: ChannelId, case: &MatchInput<'_>) -> bool {
-        let is_warning = case.warning.is_some();
+    pub(super) fn skips(&self, id: ChannelId, input: &MatchInput<'_>) -> bool {
+        let is_warning = input.warning.is_some();
         match self.channels.get(&id).map(|it| &it.kind) {
-            Some(kind) if kind.is_call() => is_warning || case.severity != Severity::Critical,
+            Some(kind) if kind.is_call() => is_warning || input.severity != Severity::Critical,
             Some(ChannelKind::Post { service, .. }) => is_warning && service.opens_alert.is_some(),
             Some(_) | None => false,
         }
@@ -127,20 +127,20 @@ impl Routing {
 
     /// Whether a rule may select a channel for an incident or warning. One that [skips](Self::skips) it
     /// is selected only while it is disabled and its fallback channel receives the copies.
-    pub(super) fn accepts(&self, id: ChannelId, case: &MatchInput<'_>) -> bool {
+    pub(super) fn accepts(&self, id: ChannelId, input: &MatchInput<'_>) -> bool {
         let is_copied = |it: &Channel| {
-            it.disabled.is_some() && it.fallback.is_some_and(|to| !self.skips(to, case))
+            it.disabled.is_some() && it.fallback.is_some_and(|to| !self.skips(to, input))
         };
-        !self.skips(id, case) || self.channels.get(&id).is_some_and(is_copied)
+        !self.skips(id, input) || self.channels.get(&id).is_some_and(is_copied)
     }
 
     /// The [default channels](Self::default_channels) that [accept](Self::accepts) a case.
     pub(super) fn default_recipients(
         &self,
-        case: &MatchInput<'_>,
+        input: &MatchInput<'_>,
     ) -> impl Iterator<Item = ChannelId> {
         let all = self.default_channels().map(|it| it.id);
-        all.filter(move |it| self.accepts(*it, case))
+        all.filter(move |it| self.accepts(*it, input))
     }
 
     /// Whether an ordinary channel is neither disabled nor failing.
@@ -152,8 +152,8 @@ impl Routing {
     }
 
     /// Whether a channel [works](Self::is_working) and does not [skip](Self::skips) a case.
-    pub(super) fn delivers(&self, id: ChannelId, case: &MatchInput<'_>) -> bool {
-        self.is_working(id) && !self.skips(id, case)
+    pub(super) fn delivers(&self, id: ChannelId, input: &MatchInput<'_>) -> bool {
+        self.is_working(id) && !self.skips(id, input)
     }
 
     /// A channel's fallback channel, if it exists.
@@ -165,9 +165,9 @@ impl Routing {
     /// Whether the incident reports the failure of this channel.
     pub(super) fn is_own_failure(&self, incident: &Incident, channel: ChannelId) -> bool {
         match &incident.subject {
-            Subject::System(facts) if incident.reason.code == ReasonCode::ChannelFailing => {
+            Subject::System(details) if incident.reason.code == ReasonCode::ChannelFailing => {
                 let channel = self.channels.get(&channel);
-                channel.is_some_and(|c| c.name.as_str() == facts.resource)
+                channel.is_some_and(|c| c.name.as_str() == details.resource)
             }
             Subject::System(_) | Subject::Monitor(_) => false,
         }
@@ -212,8 +212,8 @@ mod tests {
         let (ops, customer) = (channel_id(1), channel_id(2));
         let mut routing = routing(&[1, 2], Vec::new());
         routing.report_only.insert(customer);
-        let picked = |case: &MatchInput<'_>, notify: &[ChannelId]| -> Vec<ChannelId> {
-            let selections = select_channels(case, notify, &routing).into_iter();
+        let picked = |input: &MatchInput<'_>, notify: &[ChannelId]| -> Vec<ChannelId> {
+            let selections = select_channels(input, notify, &routing).into_iter();
             selections.map(|(channel, _)| channel).collect()
         };
         assert_eq!(picked(&outage, &[]), [ops]);

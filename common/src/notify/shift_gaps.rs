@@ -70,9 +70,10 @@ fn limited_shifts(
     let mut starts = BTreeSet::new();
     for (rotation, _) in routing.rotations() {
         let shifts = calendar.shifts(rotation, now, now + HORIZON);
-        for case in [incident, warning] {
+        for input in [incident, warning] {
             let mut future = shifts.iter().filter(|it| it.starts_at > now);
-            let first = future.find(|it| it.channels.iter().all(|id| !routing.accepts(*id, &case)));
+            let first =
+                future.find(|it| it.channels.iter().all(|id| !routing.accepts(*id, &input)));
             starts.extend(first.map(|it| it.starts_at));
         }
     }

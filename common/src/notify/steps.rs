@@ -121,16 +121,16 @@ pub struct MergedEscalation<'a> {
 /// The earliest matching step for each existing channel that has not been notified.
 #[must_use]
 pub fn earliest<'a>(
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     routing: &'a Routing,
     is_notified: impl Fn(ChannelId) -> bool,
 ) -> BTreeMap<ChannelId, MergedEscalation<'a>> {
     let mut merged: BTreeMap<ChannelId, MergedEscalation<'a>> = BTreeMap::new();
-    for step in steps(case, routing) {
+    for step in steps(input, routing) {
         if is_notified(step.channel) || !routing.channels.contains_key(&step.channel) {
             continue;
         }
-        let events = match case.subject {
+        let events = match input.subject {
             MatchSubject::Monitor { .. } => step.route.events.as_slice(),
             MatchSubject::System => &[],
         };

@@ -29,8 +29,8 @@ impl<'a> Subjects<'a> {
         incidents: impl Iterator<Item = &'a Incident>,
     ) -> Self {
         let alerts = incidents.filter_map(|incident| match &incident.subject {
-            Subject::Monitor(facts) if facts.is_incoming() => {
-                Some((facts.name.as_str(), &facts.labels, incident.severity))
+            Subject::Monitor(details) if details.is_incoming() => {
+                Some((details.name.as_str(), &details.labels, incident.severity))
             }
             Subject::Monitor(_) | Subject::System(_) => None,
         });
@@ -71,8 +71,8 @@ impl<'a> Subjects<'a> {
         monitors: &[Name],
         passes: impl Fn(&Labels) -> bool + Copy,
     ) -> impl Iterator<Item = &'a str> {
-        let is_match = move |case: MatchInput<'_>| {
-            shared_mismatches(severity, monitors, &case)
+        let is_match = move |input: MatchInput<'_>| {
+            shared_mismatches(severity, monitors, &input)
                 .next()
                 .is_none()
         };

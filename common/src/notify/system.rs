@@ -39,24 +39,24 @@ pub fn recipients(
     // A channel is marked as failing just after its incident opens, which routes the incident again.
     let awaits_replacement =
         |id: &ChannelId| routing.is_own_failure(incident, *id) && routing.awaits_replacement(*id);
-    let case = MatchInput::of(incident);
-    if selected.iter().any(|it| is_reachable(*it, &case, routing))
+    let input = MatchInput::of(incident);
+    if selected.iter().any(|it| is_reachable(*it, &input, routing))
         || routing.channels.keys().any(awaits_replacement)
     {
         return selected.into_iter().collect();
     }
-    let all = routing.default_recipients(&case);
+    let all = routing.default_recipients(&input);
     all.filter(|it| !routing.is_own_failure(incident, *it))
         .collect()
 }
 
 /// The [`recipients`] of a future incident that has no audience, and is not about a channel.
 pub(super) fn expected_recipients(severity: Severity, routing: &Routing) -> BTreeSet<ChannelId> {
-    let case = MatchInput::system(severity);
-    let selections = select_channels(&case, &[], routing).into_iter();
+    let input = MatchInput::system(severity);
+    let selections = select_channels(&input, &[], routing).into_iter();
     let mut selected = BTreeSet::from_iter(selections.map(|(channel, _)| channel));
-    if !selected.iter().any(|it| is_reachable(*it, &case, routing)) {
-        selected.extend(routing.default_recipients(&case));
+    if !selected.iter().any(|it| is_reachable(*it, &input, routing)) {
+        selected.extend(routing.default_recipients(&input));
     }
     selected
 }
@@ -64,9 +64,9 @@ pub(super) fn expected_recipients(severity: Severity, routing: &Routing) -> BTre
 /// Whether an unacknowledged incident has no reachable channel that was notified or is about to be.
 #[must_use]
 pub fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
-    let (mut channels, case) = (routing.channels.keys(), MatchInput::of(incident));
+    let (mut channels, input) = (routing.channels.keys(), MatchInput::of(incident));
     incident.status == IncidentStatus::Open
-        && !channels.any(|it| has_entry(incident, *it) && is_reachable(*it, &case, routing))
+        && !channels.any(|it| has_entry(incident, *it) && is_reachable(*it, &input, routing))
 }
 
 /// Returns a held entry that is due now for each recipient without a notification, and records it
@@ -110,7 +110,7 @@ pub(super) fn has_entry(incident: &Incident, channel: ChannelId) -> bool {
     steps::is_notified(incident, channel) || reroute::is_held(incident, channel)
 }
 
-fn is_reachable(channel: ChannelId, case: &MatchInput<'_>, routing: &Routing) -> bool {
-    let delivers = |id: ChannelId| routing.delivers(id, case);
+fn is_reachable(channel: ChannelId, input: &MatchInput<'_>, routing: &Routing) -> bool {
+    let delivers = |id: ChannelId| routing.delivers(id, input);
     delivers(channel) || routing.fallback(channel).is_some_and(delivers)
 }

@@ -229,7 +229,7 @@ pub(super) fn heartbeat_incident(code: ReasonCode, text: &str, schedule: Schedul
     incident.reason = Reason::new(code, text);
     incident.decided_at = START;
     step(&mut incident, TransitionKind::Opened);
-    let facts = HeartbeatDetails {
+    let details = HeartbeatDetails {
         state: HeartbeatStatus::Down,
         schedule,
         grace: Duration::ZERO,
@@ -243,7 +243,7 @@ pub(super) fn heartbeat_incident(code: ReasonCode, text: &str, schedule: Schedul
         required: 0,
         counterfactual: String::new(),
         regions: Vec::new(),
-        heartbeat: Some(facts),
+        heartbeat: Some(details),
     });
     incident
 }

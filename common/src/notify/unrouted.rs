@@ -219,39 +219,39 @@ fn find_unrouted<'a>(
 
 /// Whether the outages of a monitor reach a channel.
 pub(super) fn is_routed(monitor: &Watched<'_>, cache: &mut RoutingCache<'_>) -> bool {
-    let case = MatchInput::outage(monitor.name, monitor.labels, monitor.severity);
+    let input = MatchInput::outage(monitor.name, monitor.labels, monitor.severity);
     cache.get(monitor, event::OPENED, |routing| {
-        has_recipient(&case, monitor.notify, routing)
+        has_recipient(&input, monitor.notify, routing)
     })
 }
 
 /// Whether a route to nobody excludes the outages of a monitor.
 pub(super) fn is_excluded(monitor: &Watched<'_>, cache: &mut RoutingCache<'_>) -> bool {
-    let case = MatchInput::outage(monitor.name, monitor.labels, monitor.severity);
+    let input = MatchInput::outage(monitor.name, monitor.labels, monitor.severity);
     cache.get(monitor, NOBODY, |routing| {
-        excluding_route(&case, monitor.notify, routing).is_some()
+        excluding_route(&input, monitor.notify, routing).is_some()
     })
 }
 
 /// Whether the opening of an incident reaches a channel, immediately or through an escalation step.
 pub(super) fn has_recipient(
-    case: &MatchInput<'_>,
+    input: &MatchInput<'_>,
     notify: &[ChannelId],
     routing: &Routing,
 ) -> bool {
-    let mut immediate = select_channels(case, notify, routing).into_iter();
+    let mut immediate = select_channels(input, notify, routing).into_iter();
     let is_notified = immediate.any(|(channel, rule)| {
-        includes_event(rule.events(), event::OPENED) && is_deliverable(channel, case, routing)
+        includes_event(rule.events(), event::OPENED) && is_deliverable(channel, input, routing)
     });
-    let mut later = steps::earliest(case, routing, |_| false).into_keys();
-    is_notified || later.any(|channel| is_deliverable(channel, case, routing))
+    let mut later = steps::earliest(input, routing, |_| false).into_keys();
+    is_notified || later.any(|channel| is_deliverable(channel, input, routing))
 }
 
 /// Whether the channel or its fallback is enabled, and does not skip the case.
-fn is_deliverable(channel: ChannelId, case: &MatchInput<'_>, routing: &Routing) -> bool {
+fn is_deliverable(channel: ChannelId, input: &MatchInput<'_>, routing: &Routing) -> bool {
     let is_on = |id| {
         let channel = routing.channels.get(&id);
-        channel.is_some_and(|channel| channel.disabled.is_none()) && !routing.skips(id, case)
+        channel.is_some_and(|channel| channel.disabled.is_none()) && !routing.skips(id, input)
     };
     let fallback = routing.channels.get(&channel).and_then(|c| c.fallback);
     is_on(channel) || fallback.is_some_and(is_on)

@@ -76,7 +76,7 @@ pub fn plan(
     let mut channels: BTreeSet<ChannelId> = warning.notified.iter().copied().collect();
     let is_end = matches!(warning.about, WarningAbout::DegradedCleared { .. });
     let silence_of =
-        |channel| silenced(&case(warning), Some(channel), routing, warning.at).filter(|_| !is_end);
+        |channel| silenced(&input(warning), Some(channel), routing, warning.at).filter(|_| !is_end);
     if !is_end {
         channels.extend(selected_channels(warning, notify, routing));
     }
@@ -107,13 +107,13 @@ pub fn plan(
 
 /// The `notify` argument of [`plan`]: the channels that receive a warning without a matching route.
 fn direct_channels(warning: &Warning, spec: &MonitorSpec, routing: &Routing) -> Vec<ChannelId> {
-    let (case, severity) = (case(warning), spec.severity);
+    let (input, severity) = (input(warning), spec.severity);
     let is_partial = PartialFailure::ALL
         .iter()
         .any(|it| it.code() == warning.reason.code);
-    let inherited = match is_partial && select_channels(&case, &[], routing).is_empty() {
-        true => select_channels(&MatchInput { severity, ..case }, &[], routing),
-        false => outage_routes(&case, severity, routing),
+    let inherited = match is_partial && select_channels(&input, &[], routing).is_empty() {
+        true => select_channels(&MatchInput { severity, ..input }, &[], routing),
+        false => outage_routes(&input, severity, routing),
     };
     inherited
         .into_iter()
@@ -154,15 +154,15 @@ pub struct ExpiryRecipients(Vec<ChannelId>);
 impl ExpiryRecipients {
     #[must_use]
     pub fn of(spec: &CompactSpec, routing: &Routing) -> Self {
-        let case = MatchInput {
+        let input = MatchInput {
             warning: Some(expiry_event(spec.kind.is_domain())),
             ..MatchInput::outage(&spec.name, &spec.labels, spec.severity.lower())
         };
         let receives = |id: &ChannelId| {
-            is_enabled(*id, routing) && routing.is_recipient(*id) && !routing.skips(*id, &case)
+            is_enabled(*id, routing) && routing.is_recipient(*id) && !routing.skips(*id, &input)
         };
-        let mut selected = select_channels(&case, &spec.notify, routing);
-        selected.extend(outage_routes(&case, spec.severity, routing));
+        let mut selected = select_channels(&input, &spec.notify, routing);
+        selected.extend(outage_routes(&input, spec.severity, routing));
         let with_fallbacks = selected
             .iter()
             .flat_map(|&(id, _)| std::iter::once(id).chain(routing.fallback(id)));
@@ -240,7 +240,7 @@ pub fn fire(
         return withdraw(entry, "the warning no longer applies");
     }
     let severity = warning.and_then(|warning| warning.severity.parse().ok());
-    let case = MatchInput {
+    let input = MatchInput {
         severity: severity.unwrap_or(monitor.severity),
         scope: Scope::Global,
         subject: MatchSubject::Monitor {
@@ -249,7 +249,7 @@ pub fn fire(
         },
         warning: None,
     };
-    let silence_of = |channel| silenced(&case, Some(channel), routing, now);
+    let silence_of = |channel| silenced(&input, Some(channel), routing, now);
     match silence_of(entry.channel) {
         Some(by) => Reason::Silence(by).hold(entry, now),
         None if expires_at.is_none() && state.postpones_warning(id) => {
@@ -263,7 +263,7 @@ pub fn fire(
     }
 }
 
-fn case(warning: &Warning) -> MatchInput<'_> {
+fn input(warning: &Warning) -> MatchInput<'_> {
     MatchInput {
         severity: warning.severity,
         scope: Scope::Global,
@@ -277,8 +277,8 @@ fn case(warning: &Warning) -> MatchInput<'_> {
 
 fn selected_channels(warning: &Warning, notify: &[ChannelId], routing: &Routing) -> Vec<ChannelId> {
     let event_name = warning.about.route_word();
-    let case = case(warning);
-    let selections = select_channels(&case, notify, routing).into_iter();
+    let input = input(warning);
+    let selections = select_channels(&input, notify, routing).into_iter();
     let subscribed = selections.filter(|(_, rule)| includes_event(rule.events(), event_name));
     subscribed.map(|(channel, _)| channel).collect()
 }
@@ -321,9 +321,9 @@ mod tests {
         threshold: Duration::from_secs(14 * 86_400),
     };
 
-    fn facts() -> MonitorDetails {
+    fn details() -> MonitorDetails {
         match incident(Scope::Global).subject {
-            Subject::Monitor(facts) => facts,
+            Subject::Monitor(details) => details,
             Subject::System(_) => panic!("the sample is about a monitor"),
         }
     }
@@ -337,7 +337,7 @@ mod tests {
             at: START,
             reason: Reason::new(ReasonCode::Latency, "took 1.2s, more than 800ms"),
             certificate: None,
-            monitor: facts(),
+            monitor: details(),
             notified: notified.iter().copied().map(channel_id).collect(),
         }
     }

@@ -34,7 +34,7 @@ impl Recipients {
             ..Routing::default()
         };
         let has_channel = |scope, severity| {
-            let case = MatchInput {
+            let input = MatchInput {
                 severity,
                 scope,
                 subject: MatchSubject::Monitor {
@@ -43,7 +43,7 @@ impl Recipients {
                 },
                 warning: None,
             };
-            !select_channels(&case, &spec.notify, &routing).is_empty()
+            !select_channels(&input, &spec.notify, &routing).is_empty()
         };
         let is_routed = has_channel(Scope::Global, spec.severity)
             || has_channel(Scope::Regional, spec.severity.lower());

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
-use super::disk_state::Tree;
 use super::error::Cause;
 use super::fjall_tables::FjallTables;
 use super::open::create_atomically;
 use super::owner::catch_panic;
 use super::postgres::{PostgresTables, PostgresTree, Session};
 use super::record::state::{Write, commit_key, read_agent_tokens, read_number};
+use super::state_store::Tree;
 use super::tables::{END, Tables};
 use super::{AgentTokenRecord, CommitNo, DataDir, Entry, sled_state};
 

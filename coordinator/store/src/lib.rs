@@ -35,13 +35,12 @@ mod change;
 pub mod copy;
 mod damaged_files;
 mod data_dir;
-mod disk_history;
 pub mod disk_space;
-mod disk_state;
 mod erasure;
 mod error;
 mod fjall_tables;
 mod history;
+mod history_store;
 mod journals;
 pub mod key_trial;
 pub mod keys;
@@ -56,6 +55,7 @@ mod record;
 mod redo;
 pub mod secret;
 mod sled_state;
+mod state_store;
 mod tables;
 pub mod tls;
 pub mod token;
@@ -66,8 +66,6 @@ pub use change::{
     RegionRecord, Role, State,
 };
 pub use data_dir::{DataDir, DataDirError};
-pub use disk_history::HistoryStore;
-pub use disk_state::DiskState;
 pub use erasure::Erasure;
 pub use error::{Health, StoreError};
 pub use history::RAW_RETENTION;
@@ -76,8 +74,10 @@ pub use history::{
     DeliveryResult, EventRecord, HistoryNo, HistoryRecord, IncidentQuery, PendingId, PendingRecord,
     RegionResult, RejectedRecipientRecord, ResultQuery, SUMMARY_AGE, StoredMessage, StoredPing,
 };
+pub use history_store::HistoryStore;
 pub use open::{OpenError, Opened, open, open_allowing_missing_history, recover};
 pub use record::{Plain, Seal, SealError};
+pub use state_store::TreeStateStore;
 
 /// The format version of stored records. Increment it with every change to their protobuf messages.
 /// A coordinator never becomes leader of a database with an unknown format, because it would drop

@@ -10,7 +10,7 @@ use vigilmon_common::id::Epoch;
 use self::tables::MemoryTables;
 use self::tree::MemoryTree;
 use super::record::state::first_write;
-use super::{DiskState, HistoryStore, Stores};
+use super::{HistoryStore, Stores, TreeStateStore};
 
 /// Creates empty state and history stores.
 #[must_use]
@@ -18,7 +18,7 @@ pub fn stores(epoch: Epoch) -> Stores {
     // The epoch is not written by a commit, because the simulator derives delays from commit numbers.
     let mut tree = MemoryTree::default();
     tree.apply(first_write(epoch));
-    let state = Arc::new(DiskState::inline(Box::new(tree)));
+    let state = Arc::new(TreeStateStore::inline(Box::new(tree)));
     let history = HistoryStore::inline(Arc::new(MemoryTables::default()));
     let history = history.expect("empty tables in memory are readable");
     Stores::new(state, Arc::new(history))

@@ -15,15 +15,16 @@ use vigilmon_common::shell::shell_word;
 use vigilmon_common::text::abbreviated_to;
 
 use super::data_dir::{DataDir, DataDirError};
-use super::disk_history::{HistoryStore, Witness};
 use super::error::Cause;
 use super::fjall_tables::FjallTables;
+use super::history_store::{HistoryStore, Witness};
 use super::keyspace_repair::Broken;
 use super::owner::{Failure, catch_panic};
 use super::record::Seal;
 use super::record::state::{rejoined, restored};
 use super::{
-    DiskState, Entry, State, StateStore, StoreError, Stores, journals, keyspace_repair, sled_state,
+    Entry, State, StateStore, StoreError, Stores, TreeStateStore, journals, keyspace_repair,
+    sled_state,
 };
 
 /// The directory in which [`recover`] keeps the original files of what it changes.
@@ -353,7 +354,10 @@ fn repair_history(
 
 /// Opens the state store, first rewriting it if any value exceeds the current size limit. The state
 /// is small, and is loaded in full at startup anyway.
-async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(DiskState, State), OpenError> {
+async fn open_split(
+    data: &DataDir,
+    seal: Arc<dyn Seal>,
+) -> Result<(TreeStateStore, State), OpenError> {
     let (store, state, has_large_values) = open_state(data, Arc::clone(&seal)).await?;
     if !has_large_values {
         return Ok((store, state));
@@ -375,7 +379,7 @@ async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(DiskState, S
 async fn open_state(
     data: &DataDir,
     seal: Arc<dyn Seal>,
-) -> Result<(DiskState, State, bool), OpenError> {
+) -> Result<(TreeStateStore, State, bool), OpenError> {
     let path = data.state();
     let damaged = |cause: Cause| open_error(data, "state", &path, &cause);
     let (store, has_large_values) =
@@ -421,7 +425,7 @@ fn last_applied_ping(state: &State) -> u64 {
 async fn open_history(
     data: &DataDir,
     existing: Result<Option<FjallTables>, Cause>,
-    state_store: DiskState,
+    state_store: TreeStateStore,
     state: &State,
 ) -> Result<Stores, OpenError> {
     let path = data.history();

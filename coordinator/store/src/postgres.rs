@@ -10,11 +10,11 @@ use std::sync::Arc;
 
 use vigilmon_common::id::Epoch;
 
-use super::disk_state::Tree;
 use super::error::Cause;
 use super::owner::Failure;
 use super::record::state::first_write;
-use super::{DiskState, HistoryStore, Seal, StoreError, Stores};
+use super::state_store::Tree;
+use super::{HistoryStore, Seal, StoreError, Stores, TreeStateStore};
 
 mod connection;
 mod credentials;
@@ -57,7 +57,7 @@ pub async fn open(
         let history = HistoryStore::with_tables(tables, None, Failure::in_database("history"))?;
         history.number_above(tree.applied()?);
         let state =
-            DiskState::with_tree(Box::new(tree), commit, seal, Failure::in_database("state"))?;
+            TreeStateStore::with_tree(Box::new(tree), commit, seal, Failure::in_database("state"))?;
         Ok(Stores::new(Arc::new(state), Arc::new(history)))
     };
     let opened = tokio::task::spawn_blocking(open).await;

@@ -29,11 +29,11 @@ use std::time::Duration;
 
 use vigilmon_common::id::Epoch;
 
-use super::disk_state::{DiskState, Tree};
 use super::error::Cause;
 use super::owner::{Failure, catch_panic};
 use super::record::Seal;
 use super::record::state::{Write, commit_key, first_write, read_number, redo_key};
+use super::state_store::{Tree, TreeStateStore};
 use super::{CommitNo, Entry, redo};
 
 /// The engine keeps the state in memory, so reads are rare.
@@ -79,7 +79,7 @@ pub(super) fn create_with(dir: &Path, writes: Vec<Write>) -> Result<(), Cause> {
 
 /// Opens an existing store. Also returns whether an earlier version wrote values large enough for
 /// sled to put in unsynced files. Rewriting the store with [`create_with`] splits them.
-pub(super) fn open(dir: &Path, seal: Arc<dyn Seal>) -> Result<(DiskState, bool), Cause> {
+pub(super) fn open(dir: &Path, seal: Arc<dyn Seal>) -> Result<(TreeStateStore, bool), Cause> {
     if !dir.join(LOG).exists() {
         return Err(Cause::new(format!("its `{LOG}` file is missing")));
     }
@@ -98,7 +98,7 @@ pub(super) fn open(dir: &Path, seal: Arc<dyn Seal>) -> Result<(DiskState, bool),
     let commit = sled.get(&commit_key())?.map(|value| read_number(&value));
     let commit = CommitNo(commit.transpose().map_err(Cause::new)?.unwrap_or(0));
     let has_large_values = sled.has_large;
-    let state = DiskState::with_tree(
+    let state = TreeStateStore::with_tree(
         Box::new(sled),
         commit,
         seal,
@@ -348,9 +348,9 @@ pub(super) fn create_in_large_parts(dir: &Path, records: &[Entry]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk_state::{Request, Writer};
     use crate::owner::{Engine, Reply};
     use crate::record::state::Writes;
+    use crate::state_store::{Request, Writer};
     use crate::{Change, Plain};
 
     #[test]

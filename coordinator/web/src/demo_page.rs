@@ -340,8 +340,8 @@ fn demo_incident(incident: &Incident, name: &dyn Fn(&Region) -> String) -> DemoI
     DemoIncident {
         id: incident.id.to_string(),
         what: match &incident.subject {
-            Subject::Monitor(facts) => facts.name.clone(),
-            Subject::System(facts) => facts.summary.clone(),
+            Subject::Monitor(details) => details.name.clone(),
+            Subject::System(details) => details.summary.clone(),
         },
         scope: incident.scope.to_string(),
         status: incident.status.to_string(),

@@ -238,17 +238,17 @@ impl From<HeartbeatStatus> for v1::HeartbeatStatus {
 }
 
 impl From<&HeartbeatDetails> for v1::HeartbeatFacts {
-    fn from(facts: &HeartbeatDetails) -> Self {
+    fn from(details: &HeartbeatDetails) -> Self {
         Self {
-            state: v1::HeartbeatStatus::from(facts.state).into(),
-            schedule: Some(match &facts.schedule {
+            state: v1::HeartbeatStatus::from(details.state).into(),
+            schedule: Some(match &details.schedule {
                 Schedule::Every(every) => FactsSchedule::Every(duration(*every)),
                 Schedule::Cron(cron) => FactsSchedule::Cron(cron_to_wire(cron)),
             }),
-            grace: Some(duration(facts.grace)),
-            last_ping_time: facts.last_ping_at.map(timestamp),
-            due_time: facts.due_at.map(timestamp),
-            late: facts.late.map(duration),
+            grace: Some(duration(details.grace)),
+            last_ping_time: details.last_ping_at.map(timestamp),
+            due_time: details.due_at.map(timestamp),
+            late: details.late.map(duration),
         }
     }
 }

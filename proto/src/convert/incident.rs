@@ -117,21 +117,21 @@ fn comparison_to_wire(comparison: Comparison) -> v1::RegionComparison {
 
 fn subject_to_wire(subject: &Subject) -> v1::incident::Subject {
     match subject {
-        Subject::Monitor(facts) => v1::incident::Subject::Monitor(v1::MonitorFacts {
-            id: facts.id.to_string(),
-            name: facts.name.clone(),
-            kind: facts.kind.clone(),
-            target: facts.target.clone(),
-            invert: facts.invert,
-            labels: facts.labels.clone().into_iter().collect(),
-            description: facts.annotations.description().map(str::to_owned),
-            runbook_url: facts.annotations.runbook_url().map(str::to_owned),
-            source_url: facts.annotations.source_url().map(str::to_owned),
+        Subject::Monitor(details) => v1::incident::Subject::Monitor(v1::MonitorFacts {
+            id: details.id.to_string(),
+            name: details.name.clone(),
+            kind: details.kind.clone(),
+            target: details.target.clone(),
+            invert: details.invert,
+            labels: details.labels.clone().into_iter().collect(),
+            description: details.annotations.description().map(str::to_owned),
+            runbook_url: details.annotations.runbook_url().map(str::to_owned),
+            source_url: details.annotations.source_url().map(str::to_owned),
         }),
-        Subject::System(facts) => v1::incident::Subject::System(v1::SystemFacts {
-            about: facts.resource.clone(),
-            summary: facts.summary.clone(),
-            affected: facts.affected.clone(),
+        Subject::System(details) => v1::incident::Subject::System(v1::SystemFacts {
+            about: details.resource.clone(),
+            summary: details.summary.clone(),
+            affected: details.affected.clone(),
         }),
     }
 }

@@ -243,7 +243,7 @@ fn quorum_to_wire(policy: Policy, regions: &[Region], view: &View) -> v1::Quorum
     }
 }
 
-/// A state without the monitor's ID, quorum and remarks.
+/// A state without the monitor's ID, quorum and status notes.
 fn view_to_wire(view: &View) -> v1::MonitorState {
     v1::MonitorState {
         monitor: String::new(),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use vigilmon_tests::background::wait_for;
 use vigilmon_tests::command_line::words;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::programs::{self, Build};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::visitor::Visitor;
@@ -168,7 +168,7 @@ fn create(size: &Size, options: &Options) -> Up {
     status_page::publish(&up, &shown);
 
     up.stop();
-    let generated = Plan::new(programs::vigilmon("vigilmon-with-history"))
+    let generated = ProcessBuilder::new(programs::vigilmon("vigilmon-with-history"))
         .args([up.data()])
         .args([DAYS.to_string(), size.incidents_per_day.to_string()])
         .command()

@@ -49,7 +49,7 @@ pub(crate) fn wait_until_up(up: &Up, monitors: u64) {
 fn sum(up: &Up, metric: &str, label: &str) -> u64 {
     let bearer = format!("Bearer {}", api::token(up));
     let headers = [("authorization", &*bearer)];
-    let response = background::ask(reqwest::Method::GET, &up.url("/metrics"), &headers);
+    let response = background::request(reqwest::Method::GET, &up.url("/metrics"), &headers);
     let response = response.expect("the coordinator responds");
     assert_eq!(response.status, 200, "{}", response.body);
     let value = |line: &str| {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use vigilmon_tests::command_line::words;
 use vigilmon_tests::mail::MailServer;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, programs, wait};
 
@@ -44,7 +44,7 @@ pub(crate) fn print() {
         "status-page add acme --title Acme --monitors shop --subscriptions on",
     ));
     up.stop();
-    let seeded = Plan::new(programs::vigilmon("vigilmon-with-subscribers"))
+    let seeded = ProcessBuilder::new(programs::vigilmon("vigilmon-with-subscribers"))
         .args([up.data().into_os_string(), count.to_string().into()])
         .command()
         .output()

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use vigilmon_tests::background::wait_for;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::programs;
 use vigilmon_tests::up::{Options, REGIONS, Up};
 
@@ -27,7 +27,7 @@ pub(crate) fn print() {
     let without = Timings::measure(&mut up);
 
     up.stop();
-    let generated = Plan::new(programs::vigilmon("vigilmon-with-history"))
+    let generated = ProcessBuilder::new(programs::vigilmon("vigilmon-with-history"))
         .args([up.data().into_os_string(), DAYS.into()])
         .command()
         .output()

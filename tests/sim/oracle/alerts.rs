@@ -64,10 +64,10 @@ impl Record {
         incident: &Incident,
         new_transitions: &[Transition],
     ) {
-        let Subject::Monitor(facts) = &incident.subject else {
+        let Subject::Monitor(details) = &incident.subject else {
             return;
         };
-        let (now, node) = (sim.now(), sim.world.node(facts.id));
+        let (now, node) = (sim.now(), sim.world.node(details.id));
         let alert = self.alerts.entry(incident.id).or_default();
         for transition in new_transitions.iter().filter(|it| it.kind.sets_scope()) {
             alert.scoped_at = now;

@@ -75,13 +75,13 @@ impl Record {
             );
         }
         match &incident.subject {
-            Subject::Monitor(facts) if facts.is_heartbeat() => {
-                sim.trace(format_args!("{} {}", facts.name, incident.status));
+            Subject::Monitor(details) if details.is_heartbeat() => {
+                sim.trace(format_args!("{} {}", details.name, incident.status));
                 let job = &mut self.jobs[sim
                     .world
                     .jobs
                     .iter()
-                    .position(|id| *id == facts.id)
+                    .position(|id| *id == details.id)
                     .unwrap()];
                 // A missed ping is reported late if the coordinator was down.
                 let since = self
@@ -95,27 +95,27 @@ impl Record {
                 sim.require(
                     job.is_down || is_held || self.ages_unknown || job.skipped_at >= Some(since),
                     "a job that pings raises no alarm",
-                    &facts.name,
+                    &details.name,
                 );
                 if !is_down && (job.is_down || !is_held) {
                     job.skipped_at = None;
                 }
                 job.is_down = is_down;
             }
-            Subject::Monitor(facts) => self.check_monitor_incident(
+            Subject::Monitor(details) => self.check_monitor_incident(
                 sim,
-                sim.world.monitor(facts.id),
+                sim.world.monitor(details.id),
                 incident,
                 new_transitions,
             ),
-            Subject::System(facts) => {
-                sim.trace(format_args!("{}: {}", incident.status, facts.summary));
+            Subject::System(details) => {
+                sim.trace(format_args!("{}: {}", incident.status, details.summary));
                 if incident.reason.code == ReasonCode::RegionQuarantined {
-                    self.check_region_incident(sim, sim.world.region(&facts.resource), incident);
+                    self.check_region_incident(sim, sim.world.region(&details.resource), incident);
                 } else if incident.reason.code == ReasonCode::ChannelFailing {
                     let channel = CHANNELS
                         .iter()
-                        .position(|it| *it == facts.resource)
+                        .position(|it| *it == details.resource)
                         .unwrap();
                     let until = if incident.is_open() {
                         FOREVER

@@ -123,7 +123,7 @@ impl Record {
         };
         for monitor in 0..self.monitors.len() {
             let is_subject = match &incident.subject {
-                Subject::Monitor(facts) => facts.id == sim.world.id(monitor),
+                Subject::Monitor(details) => details.id == sim.world.id(monitor),
                 Subject::System(_) => self.backstop.reports_of(monitor).any(|it| it == id),
             };
             if is_subject {
@@ -172,18 +172,18 @@ impl Record {
         };
         let code = incident.reason.code;
         let subject = match &incident.subject {
-            Subject::Monitor(facts) => facts.name.clone(),
-            Subject::System(facts) if code == ReasonCode::ChannelFailing => {
+            Subject::Monitor(details) => details.name.clone(),
+            Subject::System(details) if code == ReasonCode::ChannelFailing => {
                 let reported = CHANNELS
                     .iter()
-                    .position(|it| *it == facts.resource)
+                    .position(|it| *it == details.resource)
                     .unwrap();
                 if sim.receiver_fault(reported).is_some() {
                     return None;
                 }
                 "any channel".to_owned()
             }
-            Subject::System(facts) => facts.resource.clone(),
+            Subject::System(details) => details.resource.clone(),
         };
         Some(Page {
             kind,

@@ -172,7 +172,7 @@ impl Wait {
 /// The monitors whose routes, windows and checks apply to a system incident.
 pub(super) fn followed_monitors(incident: &Incident) -> Option<&[String]> {
     match &incident.subject {
-        Subject::System(facts) if incident.scheduled.has_audience => Some(&facts.affected),
+        Subject::System(details) if incident.scheduled.has_audience => Some(&details.affected),
         _ => None,
     }
 }
@@ -183,12 +183,12 @@ fn limit(spec: &MonitorSpec) -> Duration {
 
 /// The monitors that a system incident lists.
 pub(super) fn listed(world: &World, incident: &Incident) -> BTreeSet<usize> {
-    let Subject::System(facts) = &incident.subject else {
+    let Subject::System(details) = &incident.subject else {
         return BTreeSet::new();
     };
     let monitors = 0..world.monitors.len();
     monitors
-        .filter(|&it| facts.affected.contains(&world.name(it)))
+        .filter(|&it| details.affected.contains(&world.name(it)))
         .collect()
 }
 
@@ -370,18 +370,18 @@ impl Record {
         };
         let (world, incident) = (&sim.world, &self.incidents[&id]);
         match &incident.subject {
-            Subject::Monitor(facts)
-                if !facts.is_heartbeat() && world.role(receiver(entry.channel)) == HOOK =>
+            Subject::Monitor(details)
+                if !details.is_heartbeat() && world.role(receiver(entry.channel)) == HOOK =>
             {
                 let mut transitions = incident.transitions.iter();
                 if transitions.any(|it| it.seq == entry.seq && it.by.is_none()) {
                     let is_failure = incident.scope == Scope::Global
                         && !self.backstop.is_up_for_now(id, entry.seq);
-                    self.backstop.waits[world.monitor(facts.id)].alert =
+                    self.backstop.waits[world.monitor(details.id)].alert =
                         is_failure.then_some((id, sim.now()));
                 }
             }
-            Subject::System(facts) if incident.is_open() && entry.event.ends_with(".opened") => {
+            Subject::System(details) if incident.is_open() && entry.event.ends_with(".opened") => {
                 let mut monitors = listed(world, incident);
                 let report = match incident.reason.code {
                     _ if monitors_of(incident).is_some() => Report::Outage(monitors),
@@ -393,7 +393,7 @@ impl Record {
                         Report::Unevaluated(monitors)
                     }
                     ReasonCode::RegionLost | ReasonCode::RegionQuarantined => {
-                        Report::Region(world.region(&facts.resource))
+                        Report::Region(world.region(&details.resource))
                     }
                     _ => return,
                 };

@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::START_TIMEOUT;
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::wait;
 
 const CHROMIUM_ARGUMENTS: [&str; 11] = [
@@ -50,7 +50,7 @@ pub(super) struct Driver {
 }
 
 pub(super) fn chromium(directory: &Path, port: u16) -> Driver {
-    let server = Plan::system("chromedriver")
+    let server = ProcessBuilder::system("chromedriver")
         .args([format!("--port={port}")])
         .directory(directory)
         .start(&directory.join("driver.log"));
@@ -73,7 +73,7 @@ pub(super) fn chromium(directory: &Path, port: u16) -> Driver {
 
 /// WebKitGTK has no headless mode, so it gets a virtual screen.
 pub(super) fn webkit(directory: &Path, port: u16) -> Driver {
-    let mut screen = Plan::system("Xvfb")
+    let mut screen = ProcessBuilder::system("Xvfb")
         .args("-displayfd 1 -screen 0 1400x1000x24 -nolisten tcp".split(' '))
         .start(&directory.join("screen.log"));
     let display: u16 = wait::until("Xvfb has chosen a display", START_TIMEOUT, || {
@@ -82,7 +82,7 @@ pub(super) fn webkit(directory: &Path, port: u16) -> Driver {
         let mut lines = log.split_inclusive('\n');
         lines.find_map(|line| line.strip_suffix('\n')?.parse().ok())
     });
-    let server = Plan::system("WebKitWebDriver")
+    let server = ProcessBuilder::system("WebKitWebDriver")
         .args([format!("--port={port}")])
         .env("DISPLAY", format!(":{display}"))
         .env("GDK_BACKEND", "x11")

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::{ports, programs, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -25,7 +25,7 @@ impl HealthServer {
         let directory =
             TempDir::with_prefix("vigilmon-health-").expect("a temporary directory can be created");
         let port = ports::free();
-        let server = Plan::new(programs::python("python"))
+        let server = ProcessBuilder::new(programs::python("python"))
             .args([programs::tests().join("apps/health/server.py")])
             .args([port.to_string()])
             .args(identity.into_iter().flatten())

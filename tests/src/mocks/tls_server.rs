@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::{ports, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(20);
@@ -24,7 +24,7 @@ impl TlsServer {
         let directory =
             TempDir::with_prefix("vigilmon-tls-").expect("a temporary directory can be created");
         let port = ports::free();
-        let server = Plan::system("openssl")
+        let server = ProcessBuilder::system("openssl")
             .args(["s_server", "-rev", "-accept", &format!("127.0.0.1:{port}")])
             .args(["-cert".as_ref(), certificate.as_path()])
             .args(["-key".as_ref(), key.as_path()])

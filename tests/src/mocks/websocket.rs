@@ -6,7 +6,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use crate::authority::Authority;
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::{ports, programs, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -28,7 +28,7 @@ impl WebSocketServer {
         let written = fs::write(directory.path().join("ca.pem"), authority.pem());
         written.expect("the directory is writable");
         let (port, tls_port) = (ports::free(), ports::free());
-        let mut server = Plan::new(programs::python("python"))
+        let mut server = ProcessBuilder::new(programs::python("python"))
             .args([programs::tests().join("apps/websocket/server.py")])
             .args([port.to_string(), tls_port.to_string()])
             .args(authority.issue(directory.path(), |_| {}))

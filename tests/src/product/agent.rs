@@ -5,7 +5,7 @@ use std::path::Path;
 
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::programs::Build;
 use crate::up::Up;
 
@@ -112,7 +112,7 @@ impl Agent {
         let ca_file = up.authority();
         let grpc: Vec<String> = coordinators.iter().map(|up| up.grpc()).collect();
         let process = launch(
-            Plan::new(build.program(PROGRAM)),
+            ProcessBuilder::new(build.program(PROGRAM)),
             directory.path(),
             &grpc,
             &ca_file,
@@ -153,7 +153,7 @@ impl Agent {
         std::fs::write(directory.path().join("agent.token"), &created)
             .expect("a file can be written");
         std::fs::write(&file, settings).expect("a file can be written");
-        let process = Plan::new(up.build().program(PROGRAM))
+        let process = ProcessBuilder::new(up.build().program(PROGRAM))
             .args([OsStr::new("--config"), file.as_os_str()])
             .directory("/")
             .start(&directory.path().join("log"));
@@ -175,7 +175,7 @@ impl Agent {
         let directory =
             TempDir::with_prefix("vigilmon-agent-").expect("a directory can be created");
         let process = launch(
-            Plan::new(self.build.program(PROGRAM)),
+            ProcessBuilder::new(self.build.program(PROGRAM)),
             directory.path(),
             &self.grpc,
             &self.ca_file,
@@ -209,7 +209,7 @@ impl Agent {
         self.process.kill();
         let directory = self.directory.path();
         self.process = launch(
-            Plan::new(self.build.program(PROGRAM)).within(prefix),
+            ProcessBuilder::new(self.build.program(PROGRAM)).within(prefix),
             directory,
             &self.grpc,
             &self.ca_file,
@@ -221,7 +221,7 @@ impl Agent {
 }
 
 fn launch(
-    plan: Plan,
+    builder: ProcessBuilder,
     directory: &Path,
     grpc: &[String],
     ca_file: &Path,
@@ -231,7 +231,7 @@ fn launch(
 ) -> Process {
     let environment = environment.iter();
     environment
-        .fold(plan, |plan, (name, value)| plan.env(name, value))
+        .fold(builder, |builder, (name, value)| builder.env(name, value))
         .args(
             grpc.iter()
                 .map(|one| format!("--coordinator=https://{one}")),

@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::programs::Build;
 use crate::{namespaces, programs};
 
@@ -23,7 +23,7 @@ pub struct Cli {
 /// Runs a command with no context file in its working or home directory.
 #[must_use]
 pub fn run_without_context(directory: &Path, arguments: &[&str]) -> Done {
-    let output = Plan::new(programs::vigilmon("vigilmon"))
+    let output = ProcessBuilder::new(programs::vigilmon("vigilmon"))
         .args(arguments)
         .env("HOME", directory)
         .directory(directory)
@@ -88,20 +88,21 @@ impl Cli {
     /// Builds a command, so that the caller can set its standard streams.
     #[must_use]
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let plan = Plan::new(self.build.program("vigilmon"))
+        let builder = ProcessBuilder::new(self.build.program("vigilmon"))
             .args(arguments)
             .env("VIGILMON_CONTEXT", &self.context)
             .env("TZ", "UTC")
             .directory(&self.directory)
             .within(&self.within);
-        let set = |plan: Plan, (name, value): &(String, String)| plan.env(name, value);
-        self.environment.iter().fold(plan, set).command()
+        let set =
+            |builder: ProcessBuilder, (name, value): &(String, String)| builder.env(name, value);
+        self.environment.iter().fold(builder, set).command()
     }
 
     /// Starts a long-running command that writes its output to `out`.
     #[must_use]
     pub fn start(&self, arguments: &[&str], out: &Path) -> Process {
-        Plan::new(self.build.program("vigilmon"))
+        ProcessBuilder::new(self.build.program("vigilmon"))
             .args(arguments)
             .env("VIGILMON_CONTEXT", &self.context)
             .env("TZ", "UTC")

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::command_line::words;
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::receiver::{self, Receiver};
 use crate::target::{Behaviour, Target};
 use crate::up::{Options, Up};
@@ -48,7 +48,7 @@ impl SharedPort {
     pub fn assert_serves_everything(&self) {
         let url = format!("https://{}", self.address);
         let ca = self.system_ca.to_string_lossy();
-        let curl = Plan::new("curl").args(["-fsSL", "--cacert", &ca, &url]);
+        let curl = ProcessBuilder::new("curl").args(["-fsSL", "--cacert", &ca, &url]);
         wait::until_true_slow("the proxy serves the dashboard", TIMEOUT, || {
             let page = curl.command().output().expect("curl can be started").stdout;
             String::from_utf8_lossy(&page).contains("Vigilmon</title>")
@@ -100,7 +100,7 @@ impl SharedPort {
     fn start_agent(&self, token: &str) -> Process {
         let log = tempfile::NamedTempFile::new_in(self.up.directory());
         let log = log.expect("the directory is writable").keep();
-        Plan::new(self.up.build().program("vigilmon-agent"))
+        ProcessBuilder::new(self.up.build().program("vigilmon-agent"))
             .args(["--allow-net", "127.0.0.0/8"])
             .env("VIGILMON_AGENT_TOKEN", token)
             .env("SSL_CERT_FILE", &self.system_ca)

@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use crate::cli::Cli;
 use crate::database::Database;
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::programs::Build;
 use crate::{background, ports, programs, wait};
 
@@ -176,7 +176,7 @@ impl Up {
         let (http, grpc) = (ports::free(), ports::free());
         let file = directory.path().join("coordinator.toml");
         std::fs::write(&file, settings(http, grpc)).expect("the file can be written");
-        let process = Plan::new(programs::vigilmon("vigilmon-coordinator"))
+        let process = ProcessBuilder::new(programs::vigilmon("vigilmon-coordinator"))
             .args([OsString::from("--config"), file.into_os_string()])
             .directory("/")
             .start(&directory.path().join(format!("log-{http}")));
@@ -301,7 +301,7 @@ impl Up {
 fn database_for(data: &Path) -> Database {
     let database = Database::create();
     if data.join("state").exists() {
-        let copy = Plan::new(programs::vigilmon("vigilmon-coordinator")).args([
+        let copy = ProcessBuilder::new(programs::vigilmon("vigilmon-coordinator")).args([
             "copy",
             "--to",
             &database.url(),
@@ -339,7 +339,7 @@ fn launch(
     let has_flag = |flag: &str| options.arguments.iter().any(|argument| argument == flag);
     let is_standalone = options.program.starts_with("vigilmon-coordinator");
     let all_in_one: &[&str] = if is_standalone { &[] } else { &["up"] };
-    let mut plan = Plan::new(options.build.program(&options.program))
+    let mut builder = ProcessBuilder::new(options.build.program(&options.program))
         .args(all_in_one)
         .args(&options.arguments)
         .directory(directory)
@@ -347,7 +347,7 @@ fn launch(
     let is_new = !data(directory).join("agents.toml").exists();
     if !is_standalone && is_new && !options.has_default_region {
         // The flag and the variable in `options` override this.
-        plan = plan.env("VIGILMON_REGIONS", REGIONS.join(","));
+        builder = builder.env("VIGILMON_REGIONS", REGIONS.join(","));
     }
     let http = format!("127.0.0.1:{http}");
     let grpc = format!("127.0.0.1:{grpc}");
@@ -358,14 +358,14 @@ fn launch(
         ("--data", data),
     ] {
         if !has_flag(flag) {
-            plan = plan.args([OsString::from(flag), value]);
+            builder = builder.args([OsString::from(flag), value]);
         }
     }
     if let Some(database) = database {
-        plan = plan.env("VIGILMON_STORE", database.url());
+        builder = builder.env("VIGILMON_STORE", database.url());
     }
     for (name, value) in &options.environment {
-        plan = plan.env(name, value);
+        builder = builder.env(name, value);
     }
-    plan.start(&log)
+    builder.start(&log)
 }

@@ -8,7 +8,7 @@ use http::{HeaderMap, header};
 use reqwest::{Method, Url};
 
 use crate::authenticator::Authenticator;
-use crate::background::{self, Answer, Shared};
+use crate::background::{self, Response, Shared};
 use crate::mail::MailServer;
 use crate::up::Up;
 pub use form::{fields, value};
@@ -155,7 +155,7 @@ impl Visitor {
     pub fn get(&self, path: &str) -> Page {
         let url = self.url(path);
         let cookies = self.cookie_header();
-        let response = background::ask(Method::GET, url.as_str(), &[("cookie", &cookies)]);
+        let response = background::request(Method::GET, url.as_str(), &[("cookie", &cookies)]);
         self.receive(url, response)
     }
 
@@ -245,7 +245,7 @@ impl Visitor {
     }
 
     #[track_caller]
-    fn receive(&self, url: Url, response: Option<Answer>) -> Page {
+    fn receive(&self, url: Url, response: Option<Response>) -> Page {
         let response = response.unwrap_or_else(|| panic!("no response from {url}"));
         for line in response.headers.get_all(header::SET_COOKIE) {
             let line = line.to_str().expect("an ASCII cookie");

@@ -7,7 +7,7 @@ use reqwest::Method;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::{background, ports, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,7 +34,7 @@ impl Alertmanager {
     pub fn with_config(config: &str) -> Self {
         let directory = directory_with(config);
         let port = ports::free();
-        let process = Plan::system("prometheus-alertmanager")
+        let process = ProcessBuilder::system("prometheus-alertmanager")
             .args([
                 "--config.file=config.yml",
                 "--storage.path=.",
@@ -75,7 +75,7 @@ impl Alertmanager {
     #[track_caller]
     pub fn receivers(config: &str, labels: &str) -> String {
         let directory = directory_with(config);
-        let output = Plan::system("amtool")
+        let output = ProcessBuilder::system("amtool")
             .args(["config", "routes", "test", "--config.file=config.yml"])
             .args(labels.split(' '))
             .directory(directory.path())

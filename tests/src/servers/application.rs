@@ -8,9 +8,9 @@ use std::time::Duration;
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::background::{self, Answer};
+use crate::background::{self, Response};
 use crate::postgres::Postgres;
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::redis::Redis;
 use crate::{ports, programs, wait};
 
@@ -85,7 +85,7 @@ impl Application {
         Self::with_a_job("flask", heartbeat, gunicorn)
     }
 
-    fn with_a_job(name: &str, heartbeat: &str, serve: fn(u16) -> Plan) -> Self {
+    fn with_a_job(name: &str, heartbeat: &str, serve: fn(u16) -> ProcessBuilder) -> Self {
         let unused_port = ports::free();
         Self::start(name, "/health/live", |port, directory| {
             let database = format!("postgresql://app@127.0.0.1:{unused_port}/postgres");
@@ -98,7 +98,11 @@ impl Application {
         })
     }
 
-    fn with_databases(databases: &Databases, name: &str, serve: impl FnOnce(u16) -> Plan) -> Self {
+    fn with_databases(
+        databases: &Databases,
+        name: &str,
+        serve: impl FnOnce(u16) -> ProcessBuilder,
+    ) -> Self {
         Self::start(name, "/health", |port, _| {
             serve(port)
                 .env("DATABASE_URL", databases.postgres.url())
@@ -107,7 +111,11 @@ impl Application {
     }
 
     /// Starts an application and waits until `health_path` returns 200.
-    fn start(name: &str, health_path: &str, serve: impl FnOnce(u16, &Path) -> Plan) -> Self {
+    fn start(
+        name: &str,
+        health_path: &str,
+        serve: impl FnOnce(u16, &Path) -> ProcessBuilder,
+    ) -> Self {
         let directory =
             TempDir::with_prefix("vigilmon-app-").expect("a temporary directory can be created");
         let port = ports::free();
@@ -160,7 +168,7 @@ impl Application {
     }
 
     #[must_use]
-    pub fn get(&self, path: &str) -> Option<Answer> {
+    pub fn get(&self, path: &str) -> Option<Response> {
         background::get(&self.url(path))
     }
 
@@ -180,14 +188,14 @@ impl Application {
     }
 }
 
-fn uvicorn(port: u16) -> Plan {
-    let server = Plan::new(programs::python("uvicorn"));
+fn uvicorn(port: u16) -> ProcessBuilder {
+    let server = ProcessBuilder::new(programs::python("uvicorn"));
     let server = server.args(["--host", "127.0.0.1", "--no-access-log", "--port"]);
     server.args([&port.to_string(), "app:app"])
 }
 
-fn gunicorn(port: u16) -> Plan {
-    let server = Plan::new(programs::python("gunicorn"));
+fn gunicorn(port: u16) -> ProcessBuilder {
+    let server = ProcessBuilder::new(programs::python("gunicorn"));
     // Loaded before the workers are forked, so that a reload need not wait for imports.
     let server = server.args(["--workers", "2", "--preload", "--no-control-socket"]);
     let settings = programs::tests().join("apps/gunicorn.conf.py");

@@ -8,7 +8,7 @@ use std::time::Duration;
 use reqwest::Url;
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::{ports, wait};
 
 const PROGRAM: &str = "prometheus-blackbox-exporter";
@@ -26,21 +26,24 @@ impl Exporter {
     /// Starts an exporter with this configuration. It trusts the CAs in `ca_file`.
     #[must_use]
     pub fn start(modules: &str, ca_file: &Path) -> Self {
-        Self::launch(modules, Plan::system(PROGRAM).env("SSL_CERT_FILE", ca_file))
+        Self::launch(
+            modules,
+            ProcessBuilder::system(PROGRAM).env("SSL_CERT_FILE", ca_file),
+        )
     }
 
     /// Starts an exporter in the network namespace that the command `prefix` enters.
     #[must_use]
     pub fn start_within(modules: &str, prefix: &[OsString]) -> Self {
-        Self::launch(modules, Plan::system(PROGRAM).within(prefix))
+        Self::launch(modules, ProcessBuilder::system(PROGRAM).within(prefix))
     }
 
-    fn launch(modules: &str, plan: Plan) -> Self {
+    fn launch(modules: &str, builder: ProcessBuilder) -> Self {
         let directory = TempDir::with_prefix("vigilmon-exporter-").expect("a directory is created");
         let file = directory.path().join("blackbox.yml");
         fs::write(&file, modules).expect("the directory is writable");
         let port = ports::free();
-        let mut process = plan
+        let mut process = builder
             .args([format!("--config.file={}", file.display())])
             .args([format!("--web.listen-address=127.0.0.1:{port}")])
             .start(&directory.path().join("log"));

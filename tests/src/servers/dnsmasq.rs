@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::{ports, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
@@ -74,7 +74,7 @@ impl Dnsmasq {
 }
 
 fn start(address: SocketAddr, records: &[&str], directory: &Path) -> Process {
-    Plan::system("dnsmasq")
+    ProcessBuilder::system("dnsmasq")
         .args([
             "--keep-in-foreground",
             "--log-facility=-",

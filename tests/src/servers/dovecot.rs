@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process, unprivileged_account};
+use crate::process::{Process, ProcessBuilder, unprivileged_account};
 use crate::{ports, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -35,7 +35,7 @@ impl Dovecot {
         }
         let [imap, pop3] = [(); 2].map(|()| [ports::free(), ports::free()]);
         let [user, group] = ["-un", "-gn"].map(|flag| {
-            let output = Plan::new("id")
+            let output = ProcessBuilder::new("id")
                 .args([flag])
                 .account(account)
                 .command()
@@ -62,7 +62,7 @@ impl Dovecot {
         );
         let file = directory.path().join("dovecot.conf");
         fs::write(&file, configuration).expect("the directory is writable");
-        let mut server = Plan::system("dovecot")
+        let mut server = ProcessBuilder::system("dovecot")
             .args(["-F", "-c"])
             .args([file])
             .account(account)

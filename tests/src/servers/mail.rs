@@ -8,7 +8,7 @@ use serde::Deserialize;
 use tempfile::TempDir;
 
 use crate::authority::Authority;
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::{ports, programs, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -89,21 +89,21 @@ impl MailServer {
             TempDir::with_prefix("vigilmon-mail-").expect("a temporary directory can be created");
         let mailbox = directory.path().join("kept");
         let port = ports::free();
-        let mut plan = Plan::new(programs::python("python"))
+        let mut builder = ProcessBuilder::new(programs::python("python"))
             .args([programs::tests().join("apps/smtp/server.py")])
             .args([port.to_string()])
             .args([&mailbox])
             .args(arguments);
         match protection {
             Protection::None => {}
-            Protection::StartTls => plan = with_tls(plan, directory.path(), "--starttls"),
-            Protection::Wrapped => plan = with_tls(plan, directory.path(), "--wrapped"),
+            Protection::StartTls => builder = with_tls(builder, directory.path(), "--starttls"),
+            Protection::Wrapped => builder = with_tls(builder, directory.path(), "--wrapped"),
         }
         if let Some((user, password)) = login {
-            plan = plan.args(["--user", user, "--password", password]);
+            builder = builder.args(["--user", user, "--password", password]);
         }
         let mut mail = Self {
-            server: plan.start(&directory.path().join("log")),
+            server: builder.start(&directory.path().join("log")),
             port,
             protection,
             mailbox,
@@ -214,11 +214,12 @@ impl MailServer {
 }
 
 /// Creates a CA and a loopback certificate, and adds the server's TLS arguments.
-fn with_tls(plan: Plan, directory: &Path, mode_flag: &str) -> Plan {
+fn with_tls(builder: ProcessBuilder, directory: &Path, mode_flag: &str) -> ProcessBuilder {
     let authority = Authority::new();
     fs::write(directory.join(CA_FILE), authority.pem()).expect("the directory is writable");
     let [certificate, key] = authority.issue(directory, |_| {});
-    plan.args([mode_flag, "--cert"])
+    builder
+        .args([mode_flag, "--cert"])
         .args([certificate])
         .args(["--key"])
         .args([key])

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustix::process::getuid;
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::{ports, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -34,7 +34,7 @@ impl MariaDb {
             "--innodb-log-file-size=4M".into(),
         ];
         common.extend(getuid().is_root().then(|| "--user=root".into()));
-        let installed = Plan::system("mariadb-install-db")
+        let installed = ProcessBuilder::system("mariadb-install-db")
             .args(&common)
             .args(["--auth-root-authentication-method=normal", "--skip-test-db"])
             .command()
@@ -42,7 +42,7 @@ impl MariaDb {
             .expect("mariadb-server-core is installed");
         assert!(installed.status.success(), "{installed:?}");
         let port = ports::free();
-        let mut server = Plan::system("mariadbd")
+        let mut server = ProcessBuilder::system("mariadbd")
             .args(&common)
             .args([format!("--port={port}"), format!("--socket={path}/socket")])
             .args(["--bind-address=127.0.0.1"])
@@ -71,8 +71,9 @@ impl MariaDb {
     #[must_use]
     pub fn dump(&self, arguments: &[&str]) -> String {
         let socket = format!("--socket={}/socket", self.directory.path().display());
-        let plan = Plan::system("mariadb-dump").args(["--no-defaults", "--user=root", &socket]);
-        let output = plan
+        let builder =
+            ProcessBuilder::system("mariadb-dump").args(["--no-defaults", "--user=root", &socket]);
+        let output = builder
             .args(arguments)
             .command()
             .output()
@@ -89,7 +90,7 @@ impl MariaDb {
 
 fn run(directory: &TempDir, statements: &str) -> Output {
     let socket = format!("--socket={}/socket", directory.path().display());
-    Plan::system("mariadb")
+    ProcessBuilder::system("mariadb")
         .args(["--no-defaults", "--user=root", &socket, "-NBe", statements])
         .command()
         .output()

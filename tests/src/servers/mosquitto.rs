@@ -8,7 +8,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use crate::authority::Authority;
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::{ports, wait};
 
 /// The user of the ports that require a login.
@@ -41,7 +41,7 @@ impl Mosquitto {
         write("ca.pem", authority.pem());
         let [certificate, key] = authority.issue(directory.path(), |_| {});
         let (certificate, key) = (certificate.display(), key.display());
-        let hashed = Plan::system("mosquitto_passwd")
+        let hashed = ProcessBuilder::system("mosquitto_passwd")
             .args(["-c", "-b", "passwords", USER, PASSWORD])
             .directory(directory.path())
             .command()
@@ -57,7 +57,7 @@ impl Mosquitto {
              certfile {certificate}\nkeyfile {key}\n"
         );
         write("config", &config);
-        let mut server = Plan::system("mosquitto")
+        let mut server = ProcessBuilder::system("mosquitto")
             .args(["-c", "config"])
             .directory(directory.path())
             .start(&directory.path().join("log"));

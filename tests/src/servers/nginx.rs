@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process, unprivileged_account};
+use crate::process::{Process, ProcessBuilder, unprivileged_account};
 use crate::wait;
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,7 +36,7 @@ impl Nginx {
         let file = directory.path().join("nginx.conf");
         fs::write(&file, configuration(port, http_directives, locations))
             .expect("the directory is writable");
-        let mut server = Plan::system("nginx")
+        let mut server = ProcessBuilder::system("nginx")
             .args(["-e", "stderr", "-c", "nginx.conf", "-p"])
             .args([directory.path()])
             .directory(directory.path())

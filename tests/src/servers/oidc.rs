@@ -7,7 +7,7 @@ use reqwest::Url;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::up::Options;
 use crate::visitor::Visitor;
 use crate::{ports, programs, wait};
@@ -97,7 +97,7 @@ impl Provider {
             "email_in_id_token": dialect == Dialect::IdToken,
         });
         let directory = TempDir::with_prefix("vigilmon-oidc-").expect("a directory can be created");
-        let mut process = Plan::new(programs::system("node"))
+        let mut process = ProcessBuilder::new(programs::system("node"))
             .args([programs::tests().join("apps/oidc/provider.mjs")])
             .args([settings.to_string()])
             .directory(programs::node_packages())

@@ -10,7 +10,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process, unprivileged_account};
+use crate::process::{Process, ProcessBuilder, unprivileged_account};
 use crate::{ports, programs, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -97,10 +97,10 @@ impl Postgres {
         );
         fs::write(&file, settings).expect("the directory is writable");
         self.set_owner_and_mode(&file, 0o600);
-        let plan = Plan::system("pgbouncer")
+        let builder = ProcessBuilder::system("pgbouncer")
             .args([&file])
             .account(self.account);
-        let mut pooler = plan.start(&file.with_extension("log"));
+        let mut pooler = builder.start(&file.with_extension("log"));
         wait::until_true("PgBouncer listens", START_TIMEOUT, || {
             pooler.must_run();
             std::net::TcpStream::connect(("127.0.0.1", port)).is_ok()
@@ -130,7 +130,7 @@ impl Postgres {
 
     /// Runs a program that creates the data directory.
     fn create_data_directory(&self, program: &str, arguments: &[&str]) {
-        let output = Plan::new(programs::postgres(program))
+        let output = ProcessBuilder::new(programs::postgres(program))
             .args(arguments)
             .args(["--no-sync", "-D"])
             .args([self.data()])
@@ -149,7 +149,7 @@ impl Postgres {
     /// Starts the server on the same port, and waits until it is ready.
     pub fn start_again(&mut self) {
         let log = std::env::temp_dir().join(format!("{}.log", self.name()));
-        let server = Plan::new(programs::postgres("postgres"))
+        let server = ProcessBuilder::new(programs::postgres("postgres"))
             .args(["-h", "127.0.0.1", "-p"])
             .args([self.port.to_string()])
             .args([

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process, unprivileged_account};
+use crate::process::{Process, ProcessBuilder, unprivileged_account};
 use crate::{ports, wait};
 
 /// The user of a proxy that requires a login.
@@ -39,7 +39,7 @@ impl Proxy {
                 login.unwrap_or_default()
             );
             fs::write(directory.path().join("config"), config).expect("the directory is writable");
-            Plan::system("tinyproxy").args(["-d", "-c", "config"])
+            ProcessBuilder::system("tinyproxy").args(["-d", "-c", "config"])
         })
     }
 
@@ -68,7 +68,7 @@ impl Proxy {
             );
             fs::write(directory.path().join("config"), config).expect("the directory is writable");
             service = format!("vigilmon{port}");
-            Plan::system("squid")
+            ProcessBuilder::system("squid")
                 .args(["-N", "-n", &service, "-f", "config"])
                 .account(account)
         });
@@ -84,7 +84,7 @@ impl Proxy {
     pub fn socks5(requires_login: bool) -> Self {
         Self::start("socks5", requires_login, |port, _| {
             let login = requires_login.then_some(["-u", USER, "-P", PASSWORD]);
-            Plan::system("microsocks")
+            ProcessBuilder::system("microsocks")
                 .args(["-i", "127.0.0.1", "-p", &port.to_string()])
                 .args(login.into_iter().flatten())
         })
@@ -93,12 +93,12 @@ impl Proxy {
     fn start(
         scheme: &'static str,
         requires_login: bool,
-        plan: impl FnOnce(u16, &TempDir) -> Plan,
+        builder: impl FnOnce(u16, &TempDir) -> ProcessBuilder,
     ) -> Self {
         let directory =
             TempDir::with_prefix("vigilmon-proxy-").expect("a directory can be created");
         let port = ports::free();
-        let mut server = plan(port, &directory)
+        let mut server = builder(port, &directory)
             .directory(directory.path())
             .start(&directory.path().join("log"));
         let address = format!("127.0.0.1:{port}");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::{ports, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(20);
@@ -44,7 +44,7 @@ impl Redis {
     pub fn start_again(&mut self) {
         let file = self.directory.path().join("redis.conf");
         std::fs::write(&file, &self.settings).expect("the directory is writable");
-        let server = Plan::system("redis-server")
+        let server = ProcessBuilder::system("redis-server")
             .args([file])
             .args([
                 "--bind",

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process, unprivileged_account};
+use crate::process::{Process, ProcessBuilder, unprivileged_account};
 use crate::{ports, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -26,14 +26,14 @@ impl Sshd {
         let account = unprivileged_account();
         chown(directory.path(), account, account).expect("root may change the owner");
         let (key, log) = (directory.path().join("key"), directory.path().join("log"));
-        let mut keygen = Plan::system("ssh-keygen")
+        let mut keygen = ProcessBuilder::system("ssh-keygen")
             .args(["-q", "-t", "ed25519", "-N", "", "-f"])
             .args([&key])
             .account(account)
             .start(&log);
         assert!(keygen.wait(START_TIMEOUT).success(), "{}", keygen.log());
         let port = ports::free();
-        let mut server = Plan::system("sshd")
+        let mut server = ProcessBuilder::system("sshd")
             .args([
                 "-D",
                 "-e",

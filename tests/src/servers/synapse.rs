@@ -6,7 +6,7 @@ use http::{HeaderMap, header};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::process::{Plan, Process};
+use crate::process::{Process, ProcessBuilder};
 use crate::{background, ports, programs, wait};
 
 /// The number of events that a user can send before the rate limit applies, in effect permanently.
@@ -49,7 +49,7 @@ impl Synapse {
         });
         let file = directory.path().join("homeserver.yaml");
         std::fs::write(&file, config.to_string()).expect("the directory is writable");
-        let process = Plan::new(programs::python("python"))
+        let process = ProcessBuilder::new(programs::python("python"))
             .args(["-m", "synapse.app.homeserver", "--config-path"])
             .args([file])
             .directory(directory.path())
@@ -113,7 +113,7 @@ impl Synapse {
     }
 }
 
-fn json_of(response: Option<background::Answer>) -> Value {
+fn json_of(response: Option<background::Response>) -> Value {
     let response = response.expect("Synapse responds");
     assert_eq!(response.status, 200, "{}", response.body);
     serde_json::from_str(&response.body).expect("the response is JSON")

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vigilmon_tests::command_line::words;
 use vigilmon_tests::docs::{Reader, blocks};
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::shared_port::SharedPort;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{ports, wait};
@@ -18,7 +18,7 @@ const LOCAL_OPTIONS: &str = "admin off\nlocal_certs\nskip_install_trust\n\
 
 fn start_caddy(reader: &Reader, caddyfile: &str) -> Process {
     reader.write("Caddyfile", caddyfile);
-    Plan::new("caddy")
+    ProcessBuilder::new("caddy")
         .args(["run"])
         .env("XDG_CONFIG_HOME", reader.directory())
         .env("XDG_DATA_HOME", reader.directory())

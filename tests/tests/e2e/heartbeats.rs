@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use vigilmon_common::time::Time;
-use vigilmon_tests::background::{self, Answer};
+use vigilmon_tests::background::{self, Response};
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::receiver::{self, Delivery, Receiver};
 use vigilmon_tests::up::{Options, Up};
@@ -120,7 +120,7 @@ pub(crate) fn ping(url: &str) {
 
 /// Sends a GET request. Panics if there is no response.
 #[track_caller]
-pub(crate) fn http_get(url: &str) -> Answer {
+pub(crate) fn http_get(url: &str) -> Response {
     background::get(url).unwrap_or_else(|| panic!("no response from {url}"))
 }
 

@@ -10,7 +10,7 @@ use std::net::Ipv4Addr;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::ok;
 use vigilmon_tests::dnsmasq::Dnsmasq;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{namespaces, programs, wait};
@@ -77,7 +77,7 @@ fn start_agent(up: &Up, region: &str, resolver: Ipv4Addr) -> Process {
         &up.cli(),
         &format!("agent token add --region {region} --join"),
     );
-    Plan::new(programs::vigilmon("vigilmon-agent"))
+    ProcessBuilder::new(programs::vigilmon("vigilmon-agent"))
         .args(["--allow-net", &SITE.to_string(), "--scripts", "scripts"])
         // Stands for a public resolver in `--resolver`.
         .args(["--allow-net", &resolver.to_string()])

@@ -1,7 +1,7 @@
 //! Adding and revoking an agent, diagnostics and the 404 page in a browser.
 
 use vigilmon_tests::browser::Browser;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::programs;
 use vigilmon_tests::up::{Options, Up};
 
@@ -34,8 +34,8 @@ fn a_live_update_confirms_a_new_agent_and_keeps_the_commands() {
 
     let (variable, _) = command.split_once(' ').unwrap();
     let (name, token) = variable.split_once('=').unwrap();
-    let plan = Plan::new(programs::vigilmon("vigilmon-agent")).env(name, token);
-    let _agent = plan.start(&up.directory().join("agent.log"));
+    let builder = ProcessBuilder::new(programs::vigilmon("vigilmon-agent")).env(name, token);
+    let _agent = builder.start(&up.directory().join("agent.log"));
     wait_for_text(&browser, "#enrollment", "Connected");
     assert_eq!(browser.text("#shell-command"), command);
 

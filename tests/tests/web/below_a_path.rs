@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use http::header::{CONTENT_TYPE, ORIGIN};
 use http::{HeaderMap, Method};
 use serde_json::json;
-use vigilmon_tests::background::{ask, get, post};
+use vigilmon_tests::background::{get, post, request};
 use vigilmon_tests::browser::Browser;
 use vigilmon_tests::command_line::words;
 use vigilmon_tests::nginx::Nginx;
@@ -305,10 +305,10 @@ fn cookies_redirects_and_probes_use_the_path_prefix() {
         let cookie = signed_in["set-cookie"].to_str().unwrap();
         assert!(cookie.contains("; Path=/status/; "), "{cookie}");
         let pair = cookie.split(';').next().unwrap();
-        let page = ask(Method::GET, &fixture.url("/agents"), &[("cookie", pair)]).unwrap();
+        let page = request(Method::GET, &fixture.url("/agents"), &[("cookie", pair)]).unwrap();
         assert_eq!(page.status, 200);
         let in_project = fixture.url("/projects/default/monitors");
-        let moved = ask(Method::GET, &in_project, &[("cookie", pair)]).unwrap();
+        let moved = request(Method::GET, &in_project, &[("cookie", pair)]).unwrap();
         assert_eq!(moved.headers["location"], "/status/projects/default/");
         for foreign in [
             "%2F%2Fevil.example",

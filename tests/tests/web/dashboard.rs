@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::Method;
-use vigilmon_tests::background::{ask, get};
+use vigilmon_tests::background::{get, request};
 use vigilmon_tests::browser::Browser;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -237,10 +237,10 @@ fn a_sign_in_link_works_once_and_a_notification_link_redirects_through_sign_in()
     assert_eq!(browser.text("h1"), "This link has already been used");
     assert_eq!(get(&link).unwrap().status, 410);
     assert_eq!(get(&up.url("/")).unwrap().status, 303);
-    let forged = ask(Method::GET, &up.url("/"), &[("host", "evil.example")]);
+    let forged = request(Method::GET, &up.url("/"), &[("host", "evil.example")]);
     assert_eq!(forged.unwrap().status, 421);
     // A cross-site request is rejected (CSRF).
-    let foreign = ask(
+    let foreign = request(
         Method::POST,
         &up.url("/sign-out"),
         &[("sec-fetch-site", "cross-site")],

@@ -7,7 +7,7 @@ use std::path::Path;
 use tempfile::TempDir;
 use vigilmon_tests::browser::Browser;
 use vigilmon_tests::mail::{MailServer, Protection};
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::visitor::PASSWORD;
 use vigilmon_tests::{namespaces, programs, wait};
@@ -54,15 +54,15 @@ fn start_image(directory: &Path) -> Process {
     let (_, command) = dockerfile.rsplit_once("\nCMD ").unwrap();
     let command: Vec<String> = serde_json::from_str(command).unwrap();
     let binaries = programs::vigilmon("vigilmon").with_file_name("");
-    let mut plan = Plan::new(docker.join("entrypoint"))
+    let mut builder = ProcessBuilder::new(docker.join("entrypoint"))
         .args(command)
         .env("PATH", format!("{}:/usr/bin:/bin", binaries.display()))
         .env("VIGILMON_DATA", directory.join("data"));
     for name in ["VIGILMON_HTTP", "VIGILMON_GRPC"] {
         let (_, rest) = dockerfile.split_once(&format!("{name}=")).unwrap();
-        plan = plan.env(name, rest.split_whitespace().next().unwrap());
+        builder = builder.env(name, rest.split_whitespace().next().unwrap());
     }
-    plan.start(&directory.join("log"))
+    builder.start(&directory.join("log"))
 }
 
 #[test]

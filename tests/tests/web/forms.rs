@@ -5,7 +5,7 @@ use vigilmon_tests::application::{Application, Databases};
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::browser::Browser;
 use vigilmon_tests::mail::MailServer;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{ports, programs, wait};
@@ -220,7 +220,7 @@ fn a_multistep_login_is_created_tested_and_edited_without_a_terminal() {
     let (authority, directory) = (Authority::new(), tempfile::tempdir().unwrap());
     authority.issue(directory.path(), |_| {});
     let port = ports::free().to_string();
-    let mut django = Plan::new(programs::python("python"))
+    let mut django = ProcessBuilder::new(programs::python("python"))
         .args([programs::tests().join("apps/django/app.py")])
         .args([port.as_str(), directory.path().to_str().unwrap(), "canary"])
         .start(&directory.path().join("log"));

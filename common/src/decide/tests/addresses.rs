@@ -53,7 +53,7 @@ fn a_quorum_warns_once_and_a_minority_does_not_keep_the_warning_open() {
     );
     let listed = world
         .state
-        .remarks()
+        .status_notes()
         .unwrap()
         .apply_to(world.state.status_summary());
     assert_eq!((listed.status, listed.since), (Status::Degraded, raised.at));
@@ -62,7 +62,7 @@ fn a_quorum_warns_once_and_a_minority_does_not_keep_the_warning_open() {
     let [cleared] = run(&mut world, 10, 1, &Outcome::Up).try_into().unwrap();
     assert_eq!((cleared.id, cleared.seq), (raised.id, 2));
     assert_eq!(run(&mut world, 20, 0, &Outcome::Up), []);
-    assert!(world.state.partial.address.is_none() && world.state.remarks().is_none());
+    assert!(world.state.partial.address.is_none() && world.state.status_notes().is_none());
 }
 
 #[test]

@@ -128,7 +128,7 @@ fn an_edit_that_also_pauses_the_monitor_resolves_the_incident_under_the_new_name
         monitor.paused = true;
     });
     let subject = world.last_incident().subject;
-    assert_matches!(subject, Subject::Monitor(facts) if facts.name == "gateway");
+    assert_matches!(subject, Subject::Monitor(details) if details.name == "gateway");
 }
 
 #[test]

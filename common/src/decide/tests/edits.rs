@@ -140,11 +140,11 @@ fn an_open_incident_takes_the_new_name() {
     let mut world = all_regions_down();
     world.save(|monitor| monitor.spec.name = Name::parse("web").unwrap());
     let incident = world.state.incident().unwrap();
-    let crate::incident::Subject::Monitor(facts) = &incident.subject else {
+    let crate::incident::Subject::Monitor(details) = &incident.subject else {
         panic!()
     };
-    assert_eq!(facts.name, "web");
-    assert_eq!(facts.target, "https://api.example.com/health");
+    assert_eq!(details.name, "web");
+    assert_eq!(details.target, "https://api.example.com/health");
 }
 
 #[test]

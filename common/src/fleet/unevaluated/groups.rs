@@ -123,19 +123,19 @@ pub fn is_group(incident: &Incident) -> bool {
 /// Whether an incident may have more monitors than it lists.
 #[must_use]
 pub fn is_full(incident: &Incident) -> bool {
-    matches!(&incident.subject, Subject::System(facts) if facts.affected.len() == AFFECTED_MAX)
+    matches!(&incident.subject, Subject::System(details) if details.affected.len() == AFFECTED_MAX)
 }
 
 /// Whether an incident from before a restart has reported a monitor whose status dates from `since`.
 /// An incident stores only the first names.
 #[must_use]
 pub fn has_reported(incident: &Incident, name: &str, since: Time) -> bool {
-    let Subject::System(facts) = &incident.subject else {
+    let Subject::System(details) = &incident.subject else {
         return false;
     };
-    let is_listed = facts.affected.iter().any(|it| it == name);
+    let is_listed = details.affected.iter().any(|it| it == name);
     let is_omitted = is_full(incident)
-        && facts
+        && details
             .affected
             .last()
             .is_some_and(|last| last.as_str() < name);

@@ -220,11 +220,11 @@ impl Outages {
 #[must_use]
 pub fn monitors_of(incident: &Incident) -> Option<&[String]> {
     match &incident.subject {
-        Subject::System(facts)
+        Subject::System(details)
             if incident.reason.code == ReasonCode::RegionLost
-                && facts.resource.starts_with(ABOUT_PREFIX) =>
+                && details.resource.starts_with(ABOUT_PREFIX) =>
         {
-            Some(&facts.affected)
+            Some(&details.affected)
         }
         Subject::System(_) | Subject::Monitor(_) => None,
     }

@@ -27,12 +27,12 @@ impl HeartbeatState {
         };
         let mut evidence = incident.current_evidence().cloned();
         if let Some(evidence) = &mut evidence
-            && let Some(facts) = &mut evidence.heartbeat
+            && let Some(details) = &mut evidence.heartbeat
         {
-            facts.schedule = self.heartbeat.spec.schedule.clone();
-            facts.state = state;
-            facts.grace = self.heartbeat.spec.grace;
-            facts.last_ping_at = self.durable.last_ping.map(|ping| ping.at);
+            details.schedule = self.heartbeat.spec.schedule.clone();
+            details.state = state;
+            details.grace = self.heartbeat.spec.grace;
+            details.last_ping_at = self.durable.last_ping.map(|ping| ping.at);
         }
         let has_new_facts = evidence.as_ref() != incident.current_evidence();
         if has_new_facts {

@@ -238,9 +238,9 @@ fn evidence_includes_the_rule_and_the_deadline() {
         evidence.counterfactual,
         "a ping by 2026-11-26 11:00 UTC would have been on time"
     );
-    let facts = evidence.heartbeat.as_ref().unwrap();
-    assert_eq!(facts.due_at, Some(at(BEGIN) + hours(25)));
-    assert_eq!(facts.state, Down);
+    let details = evidence.heartbeat.as_ref().unwrap();
+    assert_eq!(details.due_at, Some(at(BEGIN) + hours(25)));
+    assert_eq!(details.state, Down);
     assert!(evidence.regions.is_empty() && evidence.policy.is_empty());
 
     let mut world = World::begin(
@@ -264,8 +264,8 @@ fn evidence_includes_the_rule_and_the_deadline() {
         .clone()
         .unwrap();
     assert_eq!(end.rule, "success ping received at 2026-11-26 02:00 UTC");
-    let facts = end.heartbeat.unwrap();
-    assert_eq!((facts.state, facts.late), (Up, Some(hours(1))));
+    let details = end.heartbeat.unwrap();
+    assert_eq!((details.state, details.late), (Up, Some(hours(1))));
 }
 
 #[test]
@@ -275,6 +275,6 @@ fn the_forced_resolution_of_a_failure_does_not_report_the_job_as_up() {
     world.advance(secs(1));
     resolve(&mut world, true).unwrap();
     let resolution = world.incidents[0].transitions.last().unwrap();
-    let facts = resolution.evidence.as_ref().unwrap().heartbeat.as_ref();
-    assert_eq!((facts.unwrap().state, world.status()), (Down, Down));
+    let details = resolution.evidence.as_ref().unwrap().heartbeat.as_ref();
+    assert_eq!((details.unwrap().state, world.status()), (Down, Down));
 }

@@ -88,8 +88,8 @@ fn an_edit_updates_the_open_incident() {
         heartbeat.spec.grace = mins(7);
     });
     world.restart();
-    let facts = notified(&mut world).heartbeat.unwrap();
-    assert_eq!(facts.grace_seconds.0, mins(7));
+    let details = notified(&mut world).heartbeat.unwrap();
+    assert_eq!(details.grace_seconds.0, mins(7));
     world.success();
     let incident = &world.incidents[0];
     assert_eq!(
@@ -97,5 +97,5 @@ fn an_edit_updates_the_open_incident() {
         (false, Severity::Info)
     );
     assert_matches!(&incident.subject,
-        Subject::Monitor(facts) if facts.name == "export" && facts.labels["tier"] == "1");
+        Subject::Monitor(details) if details.name == "export" && details.labels["tier"] == "1");
 }

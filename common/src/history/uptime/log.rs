@@ -78,10 +78,10 @@ impl UptimeLog {
 
     /// Replaces an incident's outages with those of its current state.
     pub fn incident(&mut self, incident: &Incident) {
-        let Subject::Monitor(facts) = &incident.subject else {
+        let Subject::Monitor(details) = &incident.subject else {
             return;
         };
-        if let Some(history) = self.histories.get_mut(&facts.id) {
+        if let Some(history) = self.histories.get_mut(&details.id) {
             history.outages.remove(incident.id);
         }
         for outage in outages(incident) {

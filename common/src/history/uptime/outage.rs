@@ -12,8 +12,8 @@ use crate::incident::{Incident, Scope, Subject, TransitionKind};
 /// clock jumps skipped. An ongoing period has no end. System incidents and incoming alerts have no outages.
 #[must_use]
 pub fn outages(incident: &Incident) -> Vec<UptimeMark> {
-    let facts = match &incident.subject {
-        Subject::Monitor(facts) if !facts.is_incoming() => facts,
+    let details = match &incident.subject {
+        Subject::Monitor(details) if !details.is_incoming() => details,
         Subject::Monitor(_) | Subject::System(_) => return Vec::new(),
     };
     let mut periods = since_last_jump(incident);
@@ -31,7 +31,7 @@ pub fn outages(incident: &Incident) -> Vec<UptimeMark> {
         }));
     }
     let mark = |(from, to)| UptimeMark {
-        state: MarkState::Down(facts.id, incident.id),
+        state: MarkState::Down(details.id, incident.id),
         from,
         to,
     };

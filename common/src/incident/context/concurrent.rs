@@ -66,7 +66,7 @@ impl Onset {
     /// `None` for a system incident.
     #[must_use]
     pub fn of(incident: &Incident) -> Option<Self> {
-        let facts = details(incident)?;
+        let details = details(incident)?;
         let hash = |host: &str| {
             let mut hasher = DefaultHasher::new();
             host.hash(&mut hasher);
@@ -74,9 +74,9 @@ impl Onset {
         };
         Some(Self {
             incident: incident.id,
-            monitor: facts.id,
+            monitor: details.id,
             started_at: incident.started_at,
-            host_hash: host(facts).map(hash),
+            host_hash: host(details).map(hash),
             reason: reason_key(&incident.reason),
         })
     }
@@ -185,11 +185,11 @@ impl Concurrent {
 
 /// The host of a target that is a URL, `HOST:PORT` or a host. The targets of the excluded types are
 /// not servers.
-fn host(facts: &MonitorDetails) -> Option<&str> {
-    if matches!(facts.kind.as_str(), "dns" | "domain" | "script") {
+fn host(details: &MonitorDetails) -> Option<&str> {
+    if matches!(details.kind.as_str(), "dns" | "domain" | "script") {
         return None;
     }
-    let target = facts.target.as_str();
+    let target = details.target.as_str();
     let rest = target.split_once("://").map_or(target, |(_, rest)| rest);
     let host = match rest.strip_prefix('[') {
         Some(ipv6) => ipv6.split(']').next(),

@@ -26,20 +26,20 @@ pub struct HeartbeatPart {
 }
 
 impl HeartbeatPart {
-    pub(super) fn of(facts: &HeartbeatDetails) -> Self {
-        let (every, cron) = match &facts.schedule {
+    pub(super) fn of(details: &HeartbeatDetails) -> Self {
+        let (every, cron) = match &details.schedule {
             Schedule::Every(every) => (Some(Seconds(*every)), None),
             Schedule::Cron(cron) => (None, Some(cron)),
         };
         Self {
-            state: facts.state.to_string(),
+            state: details.state.to_string(),
             expected_every_seconds: every,
             cron: cron.map(|cron| cron.expression().to_owned()),
             time_zone: cron.map(|cron| cron.time_zone().to_owned()),
-            grace_seconds: Seconds(facts.grace),
-            last_ping_at: facts.last_ping_at,
-            due_at: facts.due_at,
-            late_seconds: facts.late.map(Seconds),
+            grace_seconds: Seconds(details.grace),
+            last_ping_at: details.last_ping_at,
+            due_at: details.due_at,
+            late_seconds: details.late.map(Seconds),
         }
     }
 }

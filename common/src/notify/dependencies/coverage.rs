@@ -16,7 +16,7 @@ use crate::notify::steps;
 #[derive(Clone, Copy, Debug)]
 pub struct Dependent<'a> {
     /// The attributes that routes match on.
-    pub case: MatchInput<'a>,
+    pub input: MatchInput<'a>,
     /// The time from which its escalation steps count.
     pub opened_at: Time,
     /// Whether any channel has been notified of it.
@@ -26,7 +26,7 @@ pub struct Dependent<'a> {
 impl<'a> Dependent<'a> {
     pub(super) fn of(incident: &'a Incident) -> Self {
         Self {
-            case: MatchInput::of(incident),
+            input: MatchInput::of(incident),
             opened_at: opened_at(incident),
             is_notified: incident.notified.iter().any(|it| it.opened),
         }
@@ -40,7 +40,7 @@ impl<'a> Dependent<'a> {
 pub fn expected(
     mut outage: Outage,
     ancestor: &Incident,
-    case: MatchInput<'_>,
+    input: MatchInput<'_>,
     (passed_at, failed_at): (Time, Time),
     routing: &Routing,
     now: Time,
@@ -49,7 +49,7 @@ pub fn expected(
         return None;
     }
     let dependent = Dependent {
-        case,
+        input,
         opened_at: failed_at,
         is_notified: false,
     };
@@ -65,19 +65,19 @@ pub fn limit(
     routing: &Routing,
     now: Time,
 ) {
-    let case = MatchInput::of(ancestor);
+    let input = MatchInput::of(ancestor);
     let at = outage.recovered_at.unwrap_or(now);
-    let is_silenced = |to: &ChannelId| silenced(&case, Some(*to), routing, at).is_some();
+    let is_silenced = |to: &ChannelId| silenced(&input, Some(*to), routing, at).is_some();
     if !outage.is_ongoing() {
         // A resolved incident no longer lists the notifications that a silence held.
         outage.channels.extend(
-            select_channels(&case, &[], routing)
+            select_channels(&input, &[], routing)
                 .iter()
                 .map(|it| it.0)
                 .filter(is_silenced),
         );
     }
-    if ancestor.severity < dependent.case.severity {
+    if ancestor.severity < dependent.input.severity {
         outage.channels.clear();
         outage.escalation.clear();
     }
@@ -87,11 +87,11 @@ pub fn limit(
                 || escalates_first(ancestor, outage.recovered_at, dependent, *to, routing)
         });
     }
-    for window in silences(&case, routing, at)
+    for window in silences(&input, routing, at)
         .map(|it| it.silence)
         .filter(|it| it.maintenance.is_some())
     {
-        if window.severity.is_empty() || window.severity.contains(&dependent.case.severity) {
+        if window.severity.is_empty() || window.severity.contains(&dependent.input.severity) {
             let is_covered =
                 |to: &&ChannelId| window.channels.is_empty() || window.channels.contains(to);
             outage
@@ -109,16 +109,16 @@ fn escalates_first(
     to: ChannelId,
     routing: &Routing,
 ) -> bool {
-    let delay = |case| {
+    let delay = |input| {
         Some(
-            steps::earliest(case, routing, |it| it != to)
+            steps::earliest(input, routing, |it| it != to)
                 .get(&to)?
                 .first
                 .after,
         )
     };
-    let case = MatchInput::of(ancestor);
-    let (Some(ancestor_delay), Some(own_delay)) = (delay(&case), delay(&dependent.case)) else {
+    let input = MatchInput::of(ancestor);
+    let (Some(ancestor_delay), Some(own_delay)) = (delay(&input), delay(&dependent.input)) else {
         return false;
     };
     let due = opened_at(ancestor) + ancestor_delay;

@@ -76,14 +76,14 @@ fn no_rule_selects_a_call_channel_for_a_lower_severity_or_a_warning() {
         add_rotation(&mut routing, ROTATION, &[CALL]);
         let notify = Vec::from_iter(notify.map(channel_id));
         let selected = |severity, warning| {
-            let case = MatchInput {
+            let input = MatchInput {
                 warning,
                 ..MatchInput::outage(&name, &labels, severity)
             };
-            let immediate = select_channels(&case, &notify, &routing)
+            let immediate = select_channels(&input, &notify, &routing)
                 .into_iter()
                 .map(|it| it.0);
-            numbers(immediate.chain(steps(&case, &routing).map(|it| it.channel)))
+            numbers(immediate.chain(steps(&input, &routing).map(|it| it.channel)))
         };
         assert!(selected(Critical, None).contains(&CALL));
         assert_eq!(selected(Severity::Warning, None), others);
@@ -102,8 +102,8 @@ fn a_monitor_that_only_a_call_channel_matches_is_unrouted_unless_its_fallback_is
             .remedy
             .starts_with("call channels receive only critical alerts")
     );
-    let case = MatchInput::outage(&name, &labels, blog.severity);
-    assert_eq!(numbers(outage_channels(&case, &[], &routing)), [PUSH]);
+    let input = MatchInput::outage(&name, &labels, blog.severity);
+    assert_eq!(numbers(outage_channels(&input, &[], &routing)), [PUSH]);
 
     let call = routing.channels.get_mut(&channel_id(CALL)).unwrap();
     (call.fallback, call.disabled) = (Some(channel_id(PUSH)), Some(String::new()));

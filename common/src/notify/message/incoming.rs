@@ -70,9 +70,9 @@ mod tests {
     fn alert(id: u8, kinds: &[TransitionKind]) -> Incident {
         let mut alert = incident(Scope::Global);
         alert.id = vigilmon_model::id::IncidentId::from_bytes([id; 16]);
-        if let Subject::Monitor(facts) = &mut alert.subject {
-            facts.kind = MonitorDetails::INCOMING.to_owned();
-            facts.name = format!("Disk{id}");
+        if let Subject::Monitor(details) = &mut alert.subject {
+            details.kind = MonitorDetails::INCOMING.to_owned();
+            details.name = format!("Disk{id}");
         }
         kinds.iter().for_each(|kind| step(&mut alert, *kind));
         alert

@@ -20,9 +20,9 @@ fn text(incident: &mut Incident, kind: TransitionKind) -> String {
 
 fn with_target(target: &str, name: &str) -> Incident {
     let mut incident = incident(Scope::Global);
-    if let Subject::Monitor(facts) = &mut incident.subject {
-        facts.target = target.to_owned();
-        facts.name = name.to_owned();
+    if let Subject::Monitor(details) = &mut incident.subject {
+        details.target = target.to_owned();
+        details.name = name.to_owned();
     }
     incident
 }

@@ -108,16 +108,16 @@ fn routing_skips_exactly_what_a_service_does_not_send() {
             .channels
             .insert(channel_id(1), service_channel(1, service));
         for (body, severity, warning) in cases.iter().cloned() {
-            let case = MatchInput {
+            let input = MatchInput {
                 severity,
                 warning,
                 ..MatchInput::of(&outage)
             };
             let is_dropped = (service.requests)(&settings(), &testkit::outgoing(body)).is_empty();
             assert_eq!(
-                routing.skips(channel_id(1), &case),
+                routing.skips(channel_id(1), &input),
                 is_dropped,
-                "{service:?} {case:?}"
+                "{service:?} {input:?}"
             );
         }
     }

@@ -226,7 +226,7 @@ pub(super) fn open_outages(ctx: &Viewer, id: MonitorId) -> Vec<(MonitorId, Arc<I
 fn to_wire(outage: &Incident) -> v1::AncestorIncident {
     v1::AncestorIncident {
         name: match &outage.subject {
-            Subject::Monitor(facts) => facts.name.clone(),
+            Subject::Monitor(details) => details.name.clone(),
             Subject::System(_) => String::new(),
         },
         incident: outage.id.to_string(),
@@ -242,7 +242,7 @@ fn graph(ctx: &Viewer) -> Arc<Graph> {
 
 fn subject(incident: &Incident) -> Option<MonitorId> {
     match &incident.subject {
-        Subject::Monitor(facts) => Some(facts.id),
+        Subject::Monitor(details) => Some(details.id),
         Subject::System(_) => None,
     }
 }

@@ -68,14 +68,14 @@ impl Holds {
         if self.is_paused {
             return Some(format!("not sent while {} is paused", self.name));
         }
-        let case = MatchInput::outage(&self.name, &self.labels, explanation.severity);
+        let input = MatchInput::outage(&self.name, &self.labels, explanation.severity);
         let kind = notified.after.map_or(Kind::Opening, |_| Kind::FollowUp);
         let checks = match &self.open {
             Some(incident) if hold::is_passing(incident, kind) => Checks::Passing,
             Some(_) | None => Checks::Failing,
         };
         let reason = hold::reason(
-            &case,
+            &input,
             (notified.channel, kind),
             &self.dependencies,
             checks,
@@ -101,8 +101,8 @@ fn expected_hold(
         Err(_) => ctx.heartbeat(&reference).ok()?.spec.notify.clone(),
     };
     let outage = Outage::of(incident, &notify, &routing)?;
-    let case = MatchInput::outage(dependent.name, dependent.labels, dependent.severity);
-    let outage = coverage::expected(outage, incident, case, (now, now), &routing, now)?;
+    let input = MatchInput::outage(dependent.name, dependent.labels, dependent.severity);
+    let outage = coverage::expected(outage, incident, input, (now, now), &routing, now)?;
     Some(Hold {
         ancestor,
         name: ctx.directory().watched_name(ancestor)?.to_string(),

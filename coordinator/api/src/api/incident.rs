@@ -174,12 +174,12 @@ pub(crate) async fn explain(
 
 /// The failed checks of an incident. They are omitted if the history is unavailable.
 pub async fn failures(ctx: &Viewer, incident: &Incident) -> Failures {
-    let Subject::Monitor(facts) = &incident.subject else {
+    let Subject::Monitor(details) = &incident.subject else {
         return Failures::default();
     };
     let Some(monitor) = &ctx
         .resources()
-        .monitor_by_id(facts.id)
+        .monitor_by_id(details.id)
         .map(|it| it.expand())
     else {
         return Failures::default();

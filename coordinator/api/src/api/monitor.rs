@@ -201,12 +201,12 @@ pub(crate) async fn state(ctx: &Viewer, request: v1::GetStateRequest) -> Result<
 
 /// Why the checks of a monitor that is up may not reach the application.
 pub fn hint(ctx: &Viewer, id: MonitorId) -> Option<String> {
-    ctx.remarks().read().get(&id)?.hint.as_deref().cloned()
+    ctx.status_notes().read().get(&id)?.hint.as_deref().cloned()
 }
 
 /// The revocation of a certificate that the monitor's regions last saw.
 pub fn revocation(ctx: &Viewer, id: MonitorId) -> Option<Arc<Revocation>> {
-    ctx.remarks().read().get(&id)?.revocation.clone()
+    ctx.status_notes().read().get(&id)?.revocation.clone()
 }
 
 fn add_remarks(ctx: &Viewer, id: MonitorId, state: &mut v1::MonitorState) {

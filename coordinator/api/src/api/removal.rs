@@ -24,7 +24,7 @@ pub fn notes(ctx: &Viewer, removed: &[Watched<'_>]) -> Vec<String> {
 fn unresolved_pages(ctx: &Viewer, removed: &[Watched<'_>]) -> Vec<String> {
     let open = ctx.incidents(true);
     let subjects = open.iter().filter_map(|it| match &it.subject {
-        Subject::Monitor(facts) => Some(facts.id),
+        Subject::Monitor(details) => Some(details.id),
         Subject::System(_) => None,
     });
     let removed = BTreeSet::from_iter(removed.iter().map(|it| it.id));

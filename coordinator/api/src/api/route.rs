@@ -148,16 +148,16 @@ fn explain_alert(
 ) -> v1::ExplainResponse {
     let now = ctx.now();
     let (alert, explanation) = explain::explain_alert(labels, routing, now);
-    let case = MatchInput::alert(&alert.details.labels, alert.severity);
+    let input = MatchInput::alert(&alert.details.labels, alert.severity);
     let mut wire = explanation_to_wire(&explanation, routing);
     for (wire, notified) in wire.heard.iter_mut().zip(&explanation.selected) {
-        let active = silenced(&case, Some(notified.channel), routing, now);
+        let active = silenced(&input, Some(notified.channel), routing, now);
         wire.held = active
             .map(|it| Reason::Silence(it).to_string())
             .unwrap_or_default();
     }
     let silences = routing.silences.iter();
-    let silences = silences.filter(|it| !it.is_over(now) && silence_matches(it, &case));
+    let silences = silences.filter(|it| !it.is_over(now) && silence_matches(it, &input));
     v1::ExplainResponse {
         monitor: alert.details.name.clone(),
         explanations: vec![wire],

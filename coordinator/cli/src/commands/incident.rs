@@ -256,8 +256,8 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
 
 fn name(incident: &v1::Incident) -> String {
     match &incident.subject {
-        Some(v1::incident::Subject::Monitor(facts)) => facts.name.clone(),
-        Some(v1::incident::Subject::System(facts)) => facts.about.clone(),
+        Some(v1::incident::Subject::Monitor(details)) => details.name.clone(),
+        Some(v1::incident::Subject::System(details)) => details.about.clone(),
         None => String::new(),
     }
 }
@@ -313,17 +313,17 @@ fn is_incoming(incident: &v1::Incident) -> bool {
 /// The lines for the description, the runbook URL, and the source and labels of an incoming alert.
 fn annotations(incident: &v1::Incident) -> Vec<String> {
     match &incident.subject {
-        Some(v1::incident::Subject::Monitor(facts)) => {
-            let mut lines = format::annotations(facts.description(), facts.runbook_url());
+        Some(v1::incident::Subject::Monitor(details)) => {
+            let mut lines = format::annotations(details.description(), details.runbook_url());
             lines.extend(
-                facts
+                details
                     .source_url
                     .iter()
                     .map(|url| format::field("Source", url)),
             );
             // An incoming alert has no monitor that would list them.
             if is_incoming(incident) {
-                lines.extend(format::filled("Labels", label_texts(&facts.labels), ", "));
+                lines.extend(format::filled("Labels", label_texts(&details.labels), ", "));
             }
             lines
         }
@@ -353,10 +353,10 @@ fn show(incident: &v1::Incident) -> Vec<String> {
     if !incident.named.is_empty() {
         lines.extend(format::filled("Regions", incident.named.clone(), ", "));
     }
-    if let Some(v1::incident::Subject::System(facts)) = &incident.subject
-        && !facts.affected.is_empty()
+    if let Some(v1::incident::Subject::System(details)) = &incident.subject
+        && !details.affected.is_empty()
     {
-        lines.extend(format::filled("Affected", facts.affected.clone(), ", "));
+        lines.extend(format::filled("Affected", details.affected.clone(), ", "));
     }
     lines.push(format::field(
         "Started",
@@ -412,22 +412,22 @@ fn show(incident: &v1::Incident) -> Vec<String> {
 /// An incident as JSON: the webhook fields plus further details.
 fn to_json(incident: &v1::Incident) -> Value {
     let (monitor, system) = match &incident.subject {
-        Some(v1::incident::Subject::Monitor(facts)) => {
-            let labels: std::collections::BTreeMap<_, _> = facts.labels.iter().collect();
+        Some(v1::incident::Subject::Monitor(details)) => {
+            let labels: std::collections::BTreeMap<_, _> = details.labels.iter().collect();
             let mut monitor = json!({
-                "id": facts.id,
-                "name": facts.name,
-                "kind": facts.kind,
-                "target": format::text(&facts.target),
+                "id": details.id,
+                "name": details.name,
+                "kind": details.kind,
+                "target": format::text(&details.target),
                 "labels": labels,
             });
-            if facts.invert {
+            if details.invert {
                 monitor["invert"] = json!(true);
             }
             for (field, value) in [
-                ("description", &facts.description),
-                ("runbook_url", &facts.runbook_url),
-                ("source_url", &facts.source_url),
+                ("description", &details.description),
+                ("runbook_url", &details.runbook_url),
+                ("source_url", &details.source_url),
             ] {
                 if let Some(value) = value {
                     monitor[field] = json!(value);
@@ -435,11 +435,11 @@ fn to_json(incident: &v1::Incident) -> Value {
             }
             (monitor, Value::Null)
         }
-        Some(v1::incident::Subject::System(facts)) => {
+        Some(v1::incident::Subject::System(details)) => {
             let system = json!({
-                "about": facts.about,
-                "summary": facts.summary,
-                "affected": facts.affected,
+                "about": details.about,
+                "summary": details.summary,
+                "affected": details.affected,
             });
             (Value::Null, system)
         }

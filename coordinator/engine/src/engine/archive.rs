@@ -97,10 +97,10 @@ fn select(project: &ProjectState, now: Time) -> Vec<Arc<Incident>> {
     let (mut counts, mut monitors) = (HashMap::new(), HashSet::new());
     resolved.retain(|incident| {
         let (group, latest_of) = match &incident.subject {
-            Subject::Monitor(facts) if facts.is_incoming() => {
+            Subject::Monitor(details) if details.is_incoming() => {
                 (Some((incident.reason.code, false)), None)
             }
-            Subject::Monitor(facts) => (None, monitors.insert(facts.id).then_some(facts.id)),
+            Subject::Monitor(details) => (None, monitors.insert(details.id).then_some(details.id)),
             Subject::System(_) => {
                 let is_forced = incident.resolution == Some(Resolution::Forced);
                 (Some((incident.reason.code, is_forced)), None)

@@ -141,10 +141,10 @@ impl Handle {
         &self.project.statuses
     }
 
-    /// The cached remarks of the monitors that have any. Take no other lock while reading them.
+    /// The cached status notes of the monitors that have any. Take no other lock while reading them.
     #[must_use]
-    pub fn remarks(&self) -> &super::StatusCache<vigilmon_common::decide::StatusNotes> {
-        &self.project.remarks
+    pub fn status_notes(&self) -> &super::StatusCache<vigilmon_common::decide::StatusNotes> {
+        &self.project.status_notes
     }
 
     /// A counter that increases whenever the dashboard may need a refresh.
@@ -394,8 +394,8 @@ impl Handle {
             down.extend((it.status == HeartbeatStatus::Down).then_some(id));
         }
         for incident in self.incidents(true) {
-            if let Subject::Monitor(facts) = &incident.subject {
-                down.remove(&facts.id);
+            if let Subject::Monitor(details) = &incident.subject {
+                down.remove(&details.id);
             }
         }
         down
@@ -417,10 +417,10 @@ impl Handle {
             });
         }
         match &incident.subject {
-            Subject::Monitor(facts) => {
+            Subject::Monitor(details) => {
                 let (reply, response) = oneshot::channel();
                 let action = OperatorAction {
-                    monitor: facts.id,
+                    monitor: details.id,
                     incident: id,
                     by,
                     kind,
@@ -428,7 +428,7 @@ impl Handle {
                     reply,
                 };
                 let message = IncidentMessage::OperatorAction(action);
-                self.send_to_owner(facts, message).await?;
+                self.send_to_owner(details, message).await?;
                 response.await.map_err(|_| CommandError::stopping())?
             }
             Subject::System(_) => {

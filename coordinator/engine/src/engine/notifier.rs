@@ -194,9 +194,9 @@ impl Channels for Handle {
         let entry = Box::new(entry);
         // Sending fails only while the engine is stopping. The step is due again after a restart.
         match incident.as_ref().map(|i| &i.subject) {
-            Some(Subject::Monitor(facts)) => {
-                let message = IncidentMessage::StepDue(facts.id, entry);
-                let _ = self.send_to_owner(facts, message).await;
+            Some(Subject::Monitor(details)) => {
+                let message = IncidentMessage::StepDue(details.id, entry);
+                let _ = self.send_to_owner(details, message).await;
             }
             Some(Subject::System(_)) => {
                 let (command, _) = fleet::command(&project, move |fleet| {
@@ -240,14 +240,14 @@ impl Handle {
         };
         let entry = Box::new(entry.clone());
         // Sending fails only while the engine stops.
-        let Subject::Monitor(facts) = &incident.subject else {
+        let Subject::Monitor(details) = &incident.subject else {
             let (command, _) = fleet::command(&project, move |fleet| {
                 Box::pin(async move { fleet.system_receipt(&entry).await })
             });
             let _ = self.fleet.send(command).await;
             return;
         };
-        let message = IncidentMessage::Receipt(facts.id, entry);
-        let _ = self.send_to_owner(facts, message).await;
+        let message = IncidentMessage::Receipt(details.id, entry);
+        let _ = self.send_to_owner(details, message).await;
     }
 }

@@ -78,7 +78,7 @@ struct MonitorEntry {
     /// The latest summary for the status cache.
     summary: StatusSummary,
     /// Published together with the summary.
-    remarks: Option<Box<StatusNotes>>,
+    status_notes: Option<Box<StatusNotes>>,
     readings: Readings,
     history: RecentHistory,
     /// Whether [`EngineContext::outvoted`] has an entry for it.
@@ -214,7 +214,7 @@ impl Owner {
         let watched = MonitorEntry {
             applied_until: settled(&state),
             summary: state.status_summary(),
-            remarks: None,
+            status_notes: None,
             readings: Readings::default(),
             history: RecentHistory::new(monitor.spec.interval, recorded_since),
             monitor,
@@ -387,7 +387,7 @@ impl Owner {
                 state,
                 armed,
                 summary,
-                remarks,
+                status_notes,
                 readings: _,
                 history,
                 has_outvoted: _,
@@ -407,7 +407,7 @@ impl Owner {
             *armed = state.next_wake().unwrap_or(Time::FAR_FUTURE);
             timers.extend(state.next_wake().map(|at| Reverse((at, id))));
             *summary = state.status_summary();
-            *remarks = state.remarks().map(Box::new);
+            *status_notes = state.status_notes().map(Box::new);
             summaries.push((id, *summary));
             watched.publish_outvoted(context);
         }
@@ -526,10 +526,11 @@ impl Owner {
         }
         watched.publish_outvoted(&self.context);
         watched.publish_unreported(&self.context, now);
-        let (summary, remarks) = (watched.state.status_summary(), watched.state.remarks());
-        if summary != watched.summary || remarks.as_ref() != watched.remarks.as_deref() {
+        let (summary, status_notes) =
+            (watched.state.status_summary(), watched.state.status_notes());
+        if summary != watched.summary || status_notes.as_ref() != watched.status_notes.as_deref() {
             watched.summary = summary;
-            watched.remarks = remarks.map(Box::new);
+            watched.status_notes = status_notes.map(Box::new);
             self.summaries.push((id, summary));
             out.changed(project);
         }
@@ -639,9 +640,11 @@ impl Owner {
             for (id, summary) in summaries {
                 if let Some(watched) = self.monitors.get(&id) {
                     let project = self.context.projects.get(watched.monitor.project);
-                    match watched.remarks.as_deref() {
-                        Some(remarks) => project.remarks.put([(id, remarks.clone())]),
-                        None => project.remarks.remove(id),
+                    match watched.status_notes.as_deref() {
+                        Some(status_notes) => {
+                            project.status_notes.put([(id, status_notes.clone())])
+                        }
+                        None => project.status_notes.remove(id),
                     }
                     project.statuses.put([(id, summary)]);
                 }

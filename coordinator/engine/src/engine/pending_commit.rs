@@ -297,8 +297,8 @@ impl PendingCommit {
     pub(super) fn changed_monitors(&self) -> Changed {
         let mut changed = Changed::new();
         for incident in &self.incidents {
-            if let Subject::Monitor(facts) = &incident.subject {
-                changed.insert((facts.project, facts.id), Some(incident.id));
+            if let Subject::Monitor(details) = &incident.subject {
+                changed.insert((details.project, details.id), Some(incident.id));
             }
         }
         changed

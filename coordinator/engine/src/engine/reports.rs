@@ -163,8 +163,10 @@ impl Handle {
             matches!(status, Some(Status::Up | Status::Degraded))
         };
         let down = open.iter().filter_map(|incident| match &incident.subject {
-            Subject::Monitor(facts) if incident.scope == Scope::Global && !facts.is_incoming() => {
-                Some(facts.id)
+            Subject::Monitor(details)
+                if incident.scope == Scope::Global && !details.is_incoming() =>
+            {
+                Some(details.id)
             }
             Subject::Monitor(_) | Subject::System(_) => None,
         });

@@ -177,7 +177,7 @@ async fn connect(fixture: &Fixture, region: &str, number: u8) -> Agent {
 }
 
 async fn connect_with(fixture: &Fixture, token: TokenId, region: Region, number: u8) -> Agent {
-    let arrival = ConnectingAgent {
+    let connecting = ConnectingAgent {
         token,
         name: Name::parse(&format!("{region}-{number}")).unwrap(),
         region: region.clone(),
@@ -186,9 +186,13 @@ async fn connect_with(fixture: &Fixture, token: TokenId, region: Region, number:
         capabilities: Vec::new(),
         session: SessionId::from_bytes([number; 16]),
     };
-    let id = arrival.agent();
+    let id = connecting.agent();
     let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
-    fixture.engine.connect(arrival, None, sender).await.unwrap();
+    fixture
+        .engine
+        .connect(connecting, None, sender)
+        .await
+        .unwrap();
     Agent {
         id,
         token,

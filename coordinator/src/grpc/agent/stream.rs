@@ -146,7 +146,7 @@ impl Session {
         let clock = service.access.clock();
         let steps = ClockSteps::new(Arc::clone(clock));
         let (at, bytes) = random::for_id(clock.now());
-        let arrival = ConnectingAgent {
+        let connecting = ConnectingAgent {
             token: token.id,
             name: hello.name.clone(),
             region: hello.region.clone(),
@@ -155,13 +155,13 @@ impl Session {
             capabilities: hello.capabilities.clone(),
             session: SessionId::new(at, bytes),
         };
-        let (agent, id) = (arrival.agent(), arrival.session);
+        let (agent, id) = (connecting.agent(), connecting.session);
         let admitted = service.fences.lock().admit(agent, hello.boot);
         admitted.map_err(|r| rejection_status(&r))?;
         let (to_session, from_engine) = mpsc::channel(SESSION_QUEUE);
         let access = service.access.for_token(token);
         let assignment = tokio::select! {
-            connected = access.connect(arrival, peer, to_session) => connected,
+            connected = access.connect(connecting, peer, to_session) => connected,
             () = out.closed() => {
                 drop(from_engine);
                 // The engine may already be opening the session.

@@ -152,7 +152,7 @@ impl Fixture {
             .create_agent_token(actor, region.clone(), String::new(), None)
             .await;
         let (token, _) = created.unwrap();
-        let arrival = ConnectingAgent {
+        let connecting = ConnectingAgent {
             token: token.id,
             name: Name::parse(&format!("{region}-1")).unwrap(),
             region: region.clone(),
@@ -161,9 +161,9 @@ impl Fixture {
             capabilities: capabilities.iter().map(ToString::to_string).collect(),
             session: SESSION,
         };
-        let id = arrival.agent();
+        let id = connecting.agent();
         let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
-        self.engine.connect(arrival, None, sender).await.unwrap();
+        self.engine.connect(connecting, None, sender).await.unwrap();
         FakeAgent {
             id,
             region,

@@ -181,7 +181,7 @@ async fn doctor_warns_before_and_after_an_agent_token_expires() {
         created.await.unwrap().0
     };
     let (token, _unused) = (create().await, create().await);
-    let arrival = ConnectingAgent {
+    let connecting = ConnectingAgent {
         token: token.id,
         name: Name::parse("rack-7").unwrap(),
         region: region.clone(),
@@ -191,7 +191,11 @@ async fn doctor_warns_before_and_after_an_agent_token_expires() {
         session: SessionId::from_bytes([3; 16]),
     };
     let (sender, _inbox) = mpsc::channel(SESSION_QUEUE);
-    fixture.engine.connect(arrival, None, sender).await.unwrap();
+    fixture
+        .engine
+        .connect(connecting, None, sender)
+        .await
+        .unwrap();
     let warnings = async || {
         let mut admin = AdminServiceClient::new(fixture.authorized());
         let response = admin.diagnose(v1::DiagnoseRequest::default()).await;

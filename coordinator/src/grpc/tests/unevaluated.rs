@@ -67,7 +67,7 @@ async fn wait_for_system_incident(
 
 fn affected(incident: &Incident) -> &[String] {
     match &incident.subject {
-        Subject::System(facts) => &facts.affected,
+        Subject::System(details) => &details.affected,
         Subject::Monitor(_) => panic!("expected a system incident"),
     }
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 
-use crate::disk_state::Tree;
 use crate::error::Cause;
 use crate::record::state::Write;
+use crate::state_store::Tree;
 use crate::{CommitNo, Entry};
 
 #[derive(Default)]

@@ -7,9 +7,9 @@ use super::connection::Value;
 use super::connection::Value::{Bytes, Int};
 use super::session::{Changes, ClaimLog, Session};
 use super::{records, schema};
-use crate::disk_state::Tree;
 use crate::error::Cause;
 use crate::record::state::{Write, applied_key, commit_key, number, read_number};
+use crate::state_store::Tree;
 use crate::tables::END;
 use crate::{CommitNo, Entry, HistoryNo};
 

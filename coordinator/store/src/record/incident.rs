@@ -182,23 +182,23 @@ fn jumps(m: &pb::Jumps) -> Jumps {
 
 fn subject_message(subject: &Subject) -> SubjectMessage {
     match subject {
-        Subject::Monitor(facts) => SubjectMessage::Monitor(pb::MonitorFacts {
-            project: project::field(facts.project),
-            id: raw(facts.id.as_bytes()),
-            name: facts.name.clone(),
-            kind: facts.kind.clone(),
-            target: facts.target.clone(),
-            invert: facts.invert,
-            labels: facts.labels.clone().into_iter().collect(),
-            description: facts.annotations.description().map(str::to_owned),
-            runbook_url: facts.annotations.runbook_url().map(str::to_owned),
-            source_url: facts.annotations.source_url().map(str::to_owned),
+        Subject::Monitor(details) => SubjectMessage::Monitor(pb::MonitorFacts {
+            project: project::field(details.project),
+            id: raw(details.id.as_bytes()),
+            name: details.name.clone(),
+            kind: details.kind.clone(),
+            target: details.target.clone(),
+            invert: details.invert,
+            labels: details.labels.clone().into_iter().collect(),
+            description: details.annotations.description().map(str::to_owned),
+            runbook_url: details.annotations.runbook_url().map(str::to_owned),
+            source_url: details.annotations.source_url().map(str::to_owned),
         }),
-        Subject::System(facts) => SubjectMessage::System(pb::SystemFacts {
-            project: project::field(facts.project),
-            about: facts.resource.clone(),
-            summary: facts.summary.clone(),
-            affected: facts.affected.clone(),
+        Subject::System(details) => SubjectMessage::System(pb::SystemFacts {
+            project: project::field(details.project),
+            about: details.resource.clone(),
+            summary: details.summary.clone(),
+            affected: details.affected.clone(),
         }),
     }
 }

@@ -35,8 +35,8 @@ pub(crate) fn may_match(filter: &IncidentFilter, value: &[u8]) -> Result<bool, I
     if filter.labels.is_empty() {
         return Ok(true);
     }
-    let facts = unframe::<Subject>(value)?.monitor;
-    let found = facts
+    let details = unframe::<Subject>(value)?.monitor;
+    let found = details
         .map(pb::incident::Subject::Monitor)
         .map(subject)
         .transpose()?;

@@ -207,8 +207,8 @@ async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
     recovered.end(Resolution::Recovered, ended, ended);
     forced.end(Resolution::Forced, ended, ended);
     let mut foreign = recovered.clone();
-    if let Subject::System(facts) = &mut foreign.subject {
-        facts.project = ProjectId::from_bytes([77; 16]);
+    if let Subject::System(details) = &mut foreign.subject {
+        details.project = ProjectId::from_bytes([77; 16]);
     }
     for (name, incident, expected) in [
         ("open", open, Some(miss)),

@@ -11,7 +11,7 @@ use vigilmon_common::time::Time;
 
 use super::fixture::{copy, files_below, open_directory, opened};
 use super::samples::{self, DAY_START};
-use crate::disk_history::HistoryStore;
+use crate::history_store::HistoryStore;
 use crate::open::{create_atomically, open_allowing_missing_history};
 use crate::{COMPACTION_AGE, Change, DataDir, HistoryNo, OpenError, Opened, Plain, ResultQuery};
 

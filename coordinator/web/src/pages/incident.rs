@@ -217,7 +217,7 @@ async fn respond(
 /// The monitor or heartbeat.
 fn subject_id(incident: &Incident) -> Option<MonitorId> {
     match &incident.subject {
-        Subject::Monitor(facts) if !facts.is_incoming() => Some(facts.id),
+        Subject::Monitor(details) if !details.is_incoming() => Some(details.id),
         Subject::Monitor(_) | Subject::System(_) => None,
     }
 }
@@ -225,11 +225,11 @@ fn subject_id(incident: &Incident) -> Option<MonitorId> {
 /// What "Silence for 1 hour" matches.
 fn silence_match(incident: &Incident, directory: &Resources) -> Option<SilenceMatch> {
     match &incident.subject {
-        Subject::Monitor(facts) if facts.is_incoming() => {
-            let labels = incoming::selector(facts)?.into_iter().collect();
+        Subject::Monitor(details) if details.is_incoming() => {
+            let labels = incoming::selector(details)?.into_iter().collect();
             Some(request!(SilenceMatch { labels }))
         }
-        Subject::Monitor(facts) => Some(match_name(&directory.watched_name(facts.id)?)),
+        Subject::Monitor(details) => Some(match_name(&directory.watched_name(details.id)?)),
         Subject::System(_) => None,
     }
 }
@@ -276,15 +276,15 @@ fn build_page(
     now: Time,
 ) -> IncidentPage {
     let (monitor, target, affected) = match &incident.subject {
-        Subject::Monitor(facts) => {
-            let path = subject_path(facts.id, directory);
+        Subject::Monitor(details) => {
+            let path = subject_path(details.id, directory);
             (
                 path,
-                display_target(&facts.target, facts.invert),
+                display_target(&details.target, details.invert),
                 Vec::new(),
             )
         }
-        Subject::System(facts) => (None, String::new(), facts.affected.clone()),
+        Subject::System(details) => (None, String::new(), details.affected.clone()),
     };
     let regions = incident
         .affected_regions
@@ -298,7 +298,7 @@ fn build_page(
         is_incoming: incident.is_incoming(),
         deadline: None,
         labels: match &incident.subject {
-            Subject::Monitor(facts) if facts.is_incoming() => label_texts(&facts.labels),
+            Subject::Monitor(details) if details.is_incoming() => label_texts(&details.labels),
             Subject::Monitor(_) | Subject::System(_) => Vec::new(),
         },
         monitor,
@@ -336,7 +336,7 @@ fn build_page(
         affected,
         outages,
         annotations: match &incident.subject {
-            Subject::Monitor(facts) => facts.annotations.clone(),
+            Subject::Monitor(details) => details.annotations.clone(),
             Subject::System(_) => Annotations::default(),
         },
         comparison: incident
@@ -395,8 +395,8 @@ fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, H
             .collect();
         (format!("{silence}{channels}"), HtmlTime::at(until))
     };
-    let case = MatchInput::of(incident);
-    matching::silences(&case, routing, now)
+    let input = MatchInput::of(incident);
+    matching::silences(&input, routing, now)
         .filter(|_| incident.is_open())
         .map(shown)
         .collect()
@@ -404,7 +404,7 @@ fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, H
 
 fn is_heartbeat_incident(incident: &Incident) -> bool {
     match &incident.subject {
-        Subject::Monitor(facts) => facts.kind == "heartbeat",
+        Subject::Monitor(details) => details.kind == "heartbeat",
         Subject::System(_) => false,
     }
 }
@@ -432,13 +432,13 @@ fn evidence_view(evidence: &Evidence, directory: &Resources) -> EvidenceView {
         heartbeat: evidence
             .heartbeat
             .as_ref()
-            .map(|facts| HeartbeatEvidenceView {
-                schedule: schedule::describe(&facts.schedule),
-                grace: (!facts.grace.is_zero()).then(|| schedule::grace(facts.grace)),
-                last_ping: facts.last_ping_at.map(HtmlTime::at),
-                due: facts.due_at.map(HtmlTime::at),
+            .map(|details| HeartbeatEvidenceView {
+                schedule: schedule::describe(&details.schedule),
+                grace: (!details.grace.is_zero()).then(|| schedule::grace(details.grace)),
+                last_ping: details.last_ping_at.map(HtmlTime::at),
+                due: details.due_at.map(HtmlTime::at),
                 // Less than a second is only processing delay.
-                late: facts
+                late: details
                     .late
                     .filter(|late| late.as_secs() > 0)
                     .map(format_duration),

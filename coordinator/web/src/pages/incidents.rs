@@ -70,8 +70,8 @@ fn ids_where(
 /// The incident's title.
 pub(super) fn what(incident: &Incident) -> String {
     match &incident.subject {
-        Subject::Monitor(facts) => facts.name.clone(),
-        Subject::System(facts) => facts.summary.clone(),
+        Subject::Monitor(details) => details.name.clone(),
+        Subject::System(details) => details.summary.clone(),
     }
 }
 

@@ -9,7 +9,7 @@ use std::thread;
 
 use vigilmon_proto::v1;
 use vigilmon_tests::namespaces;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::programs::Build;
 
 use super::{Workload, agent, span};
@@ -54,14 +54,14 @@ fn measure_in_namespace(build: Build, setup: &str) -> f64 {
     let script = format!("ip link set lo up; {setup}; exec \"$@\"");
     let mut within = namespaces::unshare(&["--net"]);
     within.extend(["sh", "-ec", &script, "sh"].map(OsString::from));
-    let plan = Plan::new(std::env::current_exe().expect("the benchmark has a path"))
+    let builder = ProcessBuilder::new(std::env::current_exe().expect("the benchmark has a path"))
         .args([NAME])
         .env(BUILD, build.to_string())
         .within(&within);
     let settings = std::env::vars().filter(|(name, _)| {
         name.starts_with("VIGILMON_TEST_") || name.starts_with("VIGILMON_BENCH_")
     });
-    let done = plan.command().envs(settings).output();
+    let done = builder.command().envs(settings).output();
     let done = done.expect("unshare can be started");
     let [out, err] = [&done.stdout, &done.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     assert!(done.status.success(), "{out}{err}");

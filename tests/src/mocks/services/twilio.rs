@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{Received, Response, has_up_to};
-use crate::background::{Answer, send};
+use crate::background::{self, send};
 
 pub const ACCOUNT: &str = "AC0123456789abcdef0123456789abcdef";
 pub const TOKEN: &str = "canary5f1c0123456789abcdef012345";
@@ -45,7 +45,7 @@ pub fn respond(request: &Received, _: &[Received]) -> Response {
 
 /// Presses a key during a call. Twilio posts it to the `action` of the `<Gather>`, with the call's details.
 #[must_use]
-pub fn press(call: &Received, key: char) -> Answer {
+pub fn press(call: &Received, key: char) -> background::Response {
     let (_, gather) = call
         .text("/Twiml")
         .split_once("<Gather ")

@@ -12,7 +12,7 @@ use reqwest::{Certificate, Client, Method};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use vigilmon_tests::authority::Authority;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::{background, ports, wait};
 
 use super::{deploy_directory, items};
@@ -88,7 +88,7 @@ impl ControlPlane {
     }
 
     /// Makes a shell run `script` with this cluster as the target of `helm` and `kubectl`.
-    pub(super) fn script(&self, bash: Plan, script: &str) -> Plan {
+    pub(super) fn script(&self, bash: ProcessBuilder, script: &str) -> ProcessBuilder {
         bash.args(["-euo", "pipefail", "-c", script])
             .directory(self.directory())
             .env("HOME", self.directory())
@@ -145,11 +145,13 @@ impl ControlPlane {
     fn spawn(&mut self, command: &str) {
         let mut words = command.split_whitespace();
         let program = words.next().unwrap();
-        let plan = Plan::new(program).args(words).directory(self.directory());
+        let builder = ProcessBuilder::new(program)
+            .args(words)
+            .directory(self.directory());
         // Trades memory for a faster start.
-        let plan = plan.env("GOGC", "200");
+        let builder = builder.env("GOGC", "200");
         let log = self.directory().join(format!("{program}.log"));
-        self.processes.push(plan.start(&log));
+        self.processes.push(builder.start(&log));
     }
 
     fn write_configuration(&self, ca: &Authority) {

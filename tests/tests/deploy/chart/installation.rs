@@ -28,7 +28,7 @@ fn a_default_release_gains_regions_alerts_and_survives_reinstallation() {
     let link = output.lines().next().unwrap();
     let path = link.strip_prefix("http://localhost:8440/").unwrap();
     let url = format!("http://{}:8440/{path}", service_ip(&cluster, "vigilmon"));
-    let page = background::ask(reqwest::Method::GET, &url, &[("host", "localhost:8440")]);
+    let page = background::request(reqwest::Method::GET, &url, &[("host", "localhost:8440")]);
     assert_eq!(page.unwrap().status, 200);
 
     // A new region adds its token to the Secret, and nothing else in it changes.

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 
 use serde_json::{Value, json};
 use vigilmon_tests::docs;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 
 use super::control_plane::ControlPlane;
 use super::{PAGE, container_port, deploy_directory, documented, has_labels, items, name, text};
@@ -36,7 +36,7 @@ fn invalid_pods_are_rejected(plane: &ControlPlane) {
         plane.write("values.yaml", values);
         let done = finish(
             plane
-                .script(Plan::new("bash"), &dry_run("vigilmon"))
+                .script(ProcessBuilder::new("bash"), &dry_run("vigilmon"))
                 .command(),
         );
         assert!(done.code != 0 && done.err.contains(error), "{done:#?}");
@@ -257,7 +257,9 @@ fn validate(plane: &ControlPlane, values: &Value) -> Vec<Value> {
 
 #[track_caller]
 fn run(plane: &ControlPlane, script: &str) -> String {
-    succeeded(finish(plane.script(Plan::new("bash"), script).command()))
+    succeeded(finish(
+        plane.script(ProcessBuilder::new("bash"), script).command(),
+    ))
 }
 
 #[track_caller]

@@ -8,7 +8,7 @@ use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use vigilmon_tests::background;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 
 use super::{container_port, has_labels, items, namespace, text};
 use crate::images::podman::{finish, succeeded};
@@ -22,7 +22,7 @@ pub(super) struct Services {
 impl Services {
     /// Makes all addresses in `range` local to the test's network namespace.
     pub(super) fn new(range: &str) -> Self {
-        let route = Plan::new("ip").args(["route", "add", "local", range, "dev", "lo"]);
+        let route = ProcessBuilder::new("ip").args(["route", "add", "local", range, "dev", "lo"]);
         succeeded(finish(route.command()));
         Self {
             proxies: HashMap::new(),

@@ -6,7 +6,7 @@ use std::fs;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use vigilmon_tests::cli::Done;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::programs;
 
 use super::deploy_directory;
@@ -25,7 +25,7 @@ fn the_packaged_chart_renders_the_same_objects_as_the_checkout() {
 #[test]
 fn a_released_chart_is_a_conditional_dependency_that_refers_to_the_pushed_images() {
     let parent = TempDir::new().unwrap();
-    let release = Plan::new(deploy_directory().join("release"))
+    let release = ProcessBuilder::new(deploy_directory().join("release"))
         .args(["chart", "--images", "registry.example:5000/acme", "--out"])
         .args([parent.path().join("charts")]);
     succeeded(finish(release.command()));
@@ -275,7 +275,7 @@ fn template(values: &Value) -> Done {
 /// Runs Helm in the chart's directory.
 fn helm(arguments: &[&str], values: &Value) -> Done {
     let home = TempDir::new().unwrap();
-    let mut plan = Plan::new("helm")
+    let mut builder = ProcessBuilder::new("helm")
         .args(arguments)
         .directory(deploy_directory().join("helm/vigilmon"))
         .env("HOME", home.path())
@@ -283,7 +283,7 @@ fn helm(arguments: &[&str], values: &Value) -> Done {
     if !values.is_null() {
         let file = home.path().join("values.json");
         fs::write(&file, values.to_string()).unwrap();
-        plan = plan.args(["--values"]).args([file]);
+        builder = builder.args(["--values"]).args([file]);
     }
-    finish(plan.command())
+    finish(builder.command())
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 
 use super::control_plane::ControlPlane;
 use super::{items, namespace, text};
@@ -29,7 +29,9 @@ pub(super) fn prepare(plane: &ControlPlane, pod: &Value, volume: &Value) -> Opti
         create_directory(&directory, group, 0o2775);
         create_directory(&directory.join("lost+found"), group, 0o2770);
         // Storage drivers can apply `fsGroup` to all files at each mount.
-        let chmod = Plan::new("chmod").args(["-R", "g+rwX"]).args([&directory]);
+        let chmod = ProcessBuilder::new("chmod")
+            .args(["-R", "g+rwX"])
+            .args([&directory]);
         succeeded(finish(chmod.command()));
         return Some(directory);
     }
@@ -51,7 +53,7 @@ pub(super) fn prepare(plane: &ControlPlane, pod: &Value, volume: &Value) -> Opti
 /// The value of a key in a Secret.
 pub(super) fn secret_value(secret: &Value, key: &str) -> Option<Vec<u8>> {
     let script = r#"printf %s "$0" | base64 -d"#;
-    let decode = Plan::new("sh").args(["-c", script, secret["data"][key].as_str()?]);
+    let decode = ProcessBuilder::new("sh").args(["-c", script, secret["data"][key].as_str()?]);
     Some(decode.command().output().unwrap().stdout)
 }
 

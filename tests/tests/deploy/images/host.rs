@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::{docs, wait};
@@ -45,7 +45,7 @@ impl Host {
     }
 
     /// A shell script that runs in the host's directory.
-    pub(super) fn script(&self, script: &str) -> Plan {
+    pub(super) fn script(&self, script: &str) -> ProcessBuilder {
         let directory = self.podman.directory();
         let path = std::env::var("PATH").unwrap();
         self.podman

@@ -19,7 +19,7 @@ use std::{fs, io, thread};
 use reqwest::Url;
 use tempfile::TempDir;
 use vigilmon_tests::cli::Done;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::programs;
 
 use crate::scripts::write_script;
@@ -96,9 +96,9 @@ impl Podman {
     }
 
     /// A program that runs on this host, where `podman` uses this host's storage.
-    pub(crate) fn plan(&self, program: &str) -> Plan {
+    pub(crate) fn plan(&self, program: &str) -> ProcessBuilder {
         let namespace = format!("--net=/run/netns/{}", self.name());
-        Plan::new(program)
+        ProcessBuilder::new(program)
             .within(&["nsenter".into(), namespace.into()])
             .env("CONTAINERS_CONF", self.directory().join("containers.conf"))
             .env(
@@ -199,8 +199,9 @@ done"#
              ip route add 10.201.{number}.0/24 via {host}"
         );
         // Without the lock, concurrent calls can each mount /run/netns and hide the other's file.
-        let plan = Plan::new("flock").args(["/run/podman-hosts.lock", "sh", "-euc", &script]);
-        succeeded(finish(plan.command()));
+        let builder =
+            ProcessBuilder::new("flock").args(["/run/podman-hosts.lock", "sh", "-euc", &script]);
+        succeeded(finish(builder.command()));
     }
 
     fn load_images(&self) {
@@ -258,9 +259,9 @@ impl Drop for Podman {
         self.run(&["rm", "--all", "--force", "--time", "0"]);
         // The overlay driver can leave its directory mounted, which would prevent its removal.
         let overlay = self.directory().join("storage/overlay");
-        finish(Plan::new("umount").args([overlay]).command());
+        finish(ProcessBuilder::new("umount").args([overlay]).command());
         finish(
-            Plan::new("ip")
+            ProcessBuilder::new("ip")
                 .args(["netns", "delete", &self.name()])
                 .command(),
         );
@@ -290,7 +291,7 @@ pub(crate) fn succeeded(done: Done) -> String {
 }
 
 fn archive(image: &str) -> String {
-    let architecture = Plan::new("dpkg").args(["--print-architecture"]);
+    let architecture = ProcessBuilder::new("dpkg").args(["--print-architecture"]);
     let architecture = succeeded(finish(architecture.command()));
     let name = format!(
         "{image}-{}-image-{architecture}.tar",

@@ -7,7 +7,7 @@ use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 
 use tempfile::TempDir;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::{docs, programs};
 
 use super::host::PAGE;
@@ -74,10 +74,10 @@ fn the_agent_image_needs_only_the_agent() {
     let (binaries, out) = (directory.path(), directory.path().join("files"));
     let agent = programs::vigilmon("vigilmon-agent");
     symlink(agent, binaries.join("vigilmon-agent")).unwrap();
-    let plan = Plan::new(path("deploy/docker/assemble-files"))
+    let builder = ProcessBuilder::new(path("deploy/docker/assemble-files"))
         .args([binaries, &out])
         .args(["agent"]);
-    succeeded(finish(plan.command()));
+    succeeded(finish(builder.command()));
     assert!(out.join("agent/bin/vigilmon-agent").exists());
 }
 
@@ -94,8 +94,8 @@ fn the_binaries_know_every_variable_of_the_images_and_the_manual() {
         ("vigilmon-agent", &["--help"]),
     ];
     let help = commands.map(|(program, arguments)| {
-        let plan = Plan::new(programs::vigilmon(program)).args(arguments);
-        succeeded(finish(plan.command()))
+        let builder = ProcessBuilder::new(programs::vigilmon(program)).args(arguments);
+        succeeded(finish(builder.command()))
     });
     // The help does not list the variables of the CLI's global options.
     let help = help.join("\n") + "\nVIGILMON_CONTEXT";

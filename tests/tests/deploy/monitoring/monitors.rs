@@ -11,7 +11,7 @@ use vigilmon_tests::agent::Agent;
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::database::Database;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::tls_server::TlsServer;
 use vigilmon_tests::up::Up;
@@ -174,11 +174,13 @@ fn assert_promtool_accepts_the_page(coordinator: &Up, token: &str) -> String {
         coordinator.url("/api/v1/metrics"),
         format!("Bearer {token}"),
     );
-    let page = background::ask(http::Method::GET, &url, &[("authorization", &bearer)]).unwrap();
+    let page = background::request(http::Method::GET, &url, &[("authorization", &bearer)]).unwrap();
     assert_eq!(page.body.matches("# TYPE ").count(), 11, "{page:?}");
     let file = coordinator.directory().join("metrics.txt");
     fs::write(&file, &page.body).unwrap();
-    let mut promtool = Plan::new("promtool").args(["check", "metrics"]).command();
+    let mut promtool = ProcessBuilder::new("promtool")
+        .args(["check", "metrics"])
+        .command();
     let output = promtool.stdin(File::open(file).unwrap()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     page.body

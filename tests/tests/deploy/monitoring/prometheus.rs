@@ -6,7 +6,7 @@ use std::fs;
 use reqwest::Url;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::{background, ports, wait};
 
 use super::{TIMEOUT, rules};
@@ -52,7 +52,7 @@ impl Prometheus {
             fs::write(path(*name), text).unwrap();
         }
         let port = ports::free();
-        let process = Plan::new("prometheus")
+        let process = ProcessBuilder::new("prometheus")
             .args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"])
             .args([format!("--web.listen-address=127.0.0.1:{port}")])
             .directory(directory.path())

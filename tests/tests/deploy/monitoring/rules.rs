@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use tempfile::TempDir;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::{docs, programs};
 
 use super::{PAGE, shipped};
@@ -23,8 +23,8 @@ pub(super) fn names() -> BTreeSet<String> {
 
 #[track_caller]
 fn promtool(arguments: &[&str], file: &Path) -> String {
-    let plan = Plan::new("promtool").args(arguments).args([file]);
-    let output = plan.command().output().unwrap();
+    let builder = ProcessBuilder::new("promtool").args(arguments).args([file]);
+    let output = builder.command().output().unwrap();
     let printed = [output.stdout, output.stderr].concat();
     let printed = String::from_utf8_lossy(&printed).into_owned();
     assert!(output.status.success(), "{printed}");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use tempfile::TempDir;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::programs;
 
 use crate::scripts::write_script;
@@ -17,8 +17,8 @@ fn release_script() -> PathBuf {
     programs::tests().join("../deploy/release")
 }
 
-fn release(directory: &Path, arguments: &[&str]) -> Plan {
-    Plan::new(release_script())
+fn release(directory: &Path, arguments: &[&str]) -> ProcessBuilder {
+    ProcessBuilder::new(release_script())
         .args(arguments)
         .env("CARGO_TARGET_DIR", directory.join("target"))
         .directory(directory)
@@ -26,19 +26,21 @@ fn release(directory: &Path, arguments: &[&str]) -> Plan {
 
 /// Runs a program that must exit with `code`, and returns its standard output and error.
 #[track_caller]
-fn exits_with(code: i32, plan: Plan) -> String {
+fn exits_with(code: i32, builder: ProcessBuilder) -> String {
     let Output {
         status,
         stdout,
         stderr,
-    } = plan.command().output().unwrap();
+    } = builder.command().output().unwrap();
     let text = String::from_utf8([stdout, stderr].concat()).unwrap();
     assert_eq!(status.code(), Some(code), "{text}");
     text
 }
 
-fn shell(directory: &Path, script: &str) -> Plan {
-    Plan::new("sh").args(["-ec", script]).directory(directory)
+fn shell(directory: &Path, script: &str) -> ProcessBuilder {
+    ProcessBuilder::new("sh")
+        .args(["-ec", script])
+        .directory(directory)
 }
 
 #[test]
@@ -88,11 +90,11 @@ fn release_lists_the_packages_of_missing_tools() {
     for tool in ["bash", "dirname", "realpath", "sed", "uname"] {
         symlink(Path::new("/usr/bin").join(tool), directory.join(tool)).unwrap();
     }
-    let plan = Plan::new("env")
+    let builder = ProcessBuilder::new("env")
         .args([format!("PATH={}", directory.display())])
         .args([release_script()])
         .args(["debs", "images", "chart"]);
-    let error = exits_with(2, plan);
+    let error = exits_with(2, builder);
     for fix in ["Rust", "binutils", "debhelper", "buildah", "Helm"] {
         assert!(error.contains(fix), "{fix}: {error}");
     }

@@ -6,7 +6,7 @@ use std::process::Output;
 use std::time::Duration;
 
 use tempfile::TempDir;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::{programs, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -36,7 +36,7 @@ impl Machine {
         let cgroups = Cgroups::create(name);
         let bind = |from: &Path, to: &str| format!("--bind-ro={}:{CHECKOUT}/{to}", from.display());
         let root = programs::artifact("debian-root").canonicalize().unwrap();
-        let mut nspawn = Plan::new("systemd-nspawn")
+        let mut nspawn = ProcessBuilder::new("systemd-nspawn")
             .within(&["sh", "-ec", &cgroups.join_script(), "sh"].map(Into::into))
             .env("SYSTEMD_NSPAWN_LOCK", "0")
             .args(["--boot", "--volatile=overlay", "--private-network"])
@@ -102,7 +102,7 @@ impl Machine {
     }
 
     fn output(&self, script: &str) -> Output {
-        Plan::new("nsenter")
+        ProcessBuilder::new("nsenter")
             .args(["--all", "--target", &self.init.to_string()])
             .args(["/usr/bin/env", "-i", "-C", CHECKOUT, "HOME=/srv"])
             .args(["PATH=/usr/local/bin:/usr/sbin:/usr/bin", "bash", "-euc"])
@@ -127,7 +127,7 @@ impl Drop for Machine {
 
 /// Returns the child of `systemd-nspawn` that has become the container's systemd.
 fn booted_child(nspawn: u32) -> Option<u32> {
-    let children = Plan::new("pgrep")
+    let children = ProcessBuilder::new("pgrep")
         .args(["--exact", "--parent", &nspawn.to_string(), "systemd"])
         .command()
         .output();

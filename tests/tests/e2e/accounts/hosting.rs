@@ -93,7 +93,7 @@ fn a_suspended_project_is_silent_and_pages_once_after_it_is_resumed() {
     let page = |up: &Up| {
         let on_domain = |header| {
             let headers = [(header, "status.acme.example")];
-            background::ask(Method::GET, &up.url("/"), &headers)
+            background::request(Method::GET, &up.url("/"), &headers)
                 .unwrap()
                 .status
         };

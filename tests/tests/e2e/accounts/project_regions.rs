@@ -43,7 +43,8 @@ fn apply_regions(up: &Up, cli: &Cli, regions: &str) -> Done {
 fn metrics(up: &Up, token: &str) -> (u16, String) {
     let bearer = format!("Bearer {token}");
     let headers = [("authorization", bearer.as_str())];
-    let response = background::ask(reqwest::Method::GET, &up.url("/metrics"), &headers).unwrap();
+    let response =
+        background::request(reqwest::Method::GET, &up.url("/metrics"), &headers).unwrap();
     (response.status, response.body)
 }
 

@@ -6,7 +6,7 @@ use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{add_project, fails, json, ok, words};
 use vigilmon_tests::database::Database;
 use vigilmon_tests::docs::{self, Reader};
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::receiver::{Manner, Receiver, SECRET};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::slack::Slack;
@@ -360,7 +360,7 @@ fn an_acknowledgment_link_records_a_member_only_for_a_same_origin_request() {
             rest.split(['|', '>', '"']).next().map(str::to_owned)
         });
         let headers = [("cookie", cookie.as_str()), ("sec-fetch-site", site)];
-        let page = background::ask(Method::POST, &link, &headers).unwrap();
+        let page = background::request(Method::POST, &link, &headers).unwrap();
         assert_eq!(page.status, 200, "{name}: {}", page.body);
         assert_eq!(acme.column("/audit?page_size=1", "actor"), [actor]);
     }
@@ -369,7 +369,7 @@ fn an_acknowledgment_link_records_a_member_only_for_a_same_origin_request() {
 /// Starts an agent in a new region of the project.
 fn start_agent(up: &Up, tenant: &Tenant, region: &str) -> Process {
     let token = json(&tenant.cli, &format!("agent token add --region {region}"));
-    Plan::new(programs::vigilmon("vigilmon-agent"))
+    ProcessBuilder::new(programs::vigilmon("vigilmon-agent"))
         .args(["--coordinator", &format!("https://{}", up.grpc())])
         .args([
             "--region",

@@ -7,7 +7,7 @@ use vigilmon_tests::agent::Agent;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{add_project, words};
 use vigilmon_tests::mail::MailServer;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
@@ -298,7 +298,7 @@ fn revoked_agents_do_not_count_and_do_not_accumulate() {
             "--coordinator https://{} --region own --name {name}",
             acme.up.grpc()
         );
-        let mut agent = Plan::new(programs::vigilmon("vigilmon-agent"))
+        let mut agent = ProcessBuilder::new(programs::vigilmon("vigilmon-agent"))
             .args(words(&flags))
             .env("VIGILMON_AGENT_TOKEN", token["token"].as_str().unwrap())
             .args(["--ca-file"])

@@ -2,7 +2,7 @@
 
 use http::Method;
 use serde_json::{Value, json};
-use vigilmon_tests::background::ask;
+use vigilmon_tests::background::request;
 use vigilmon_tests::command_line::words;
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::oidc::{CLIENT_SECRET, Dialect, Provider};
@@ -146,7 +146,7 @@ fn users_join_by_domain_and_are_recognized_by_subject() {
         .expect(400);
     visitor.get(&callback).expect(303);
     assert_eq!(visitor.get(&callback).location(), Some("/"));
-    let replayed = ask(Method::GET, &callback, &[("cookie", &cookie)]).unwrap();
+    let replayed = request(Method::GET, &callback, &[("cookie", &cookie)]).unwrap();
     assert_eq!(replayed.status, 400, "{}", replayed.body);
     assert_signed_in(&visitor, "new@example.org");
 
@@ -225,7 +225,7 @@ fn an_identity_is_linked_by_an_invitation_or_while_signed_in() {
         ("cookie", cookie.as_str()),
         ("sec-fetch-site", "cross-site"),
     ];
-    let confirmation = ask(Method::GET, &up.url(START), &headers).unwrap();
+    let confirmation = request(Method::GET, &up.url(START), &headers).unwrap();
     assert_eq!(confirmation.status, 200);
     assert!(link(&confirmation.body, "code_challenge").starts_with(&provider.issuer()));
 

@@ -3,7 +3,7 @@
 use std::thread;
 
 use vigilmon_tests::authenticator::Authenticator;
-use vigilmon_tests::background::ask;
+use vigilmon_tests::background::request;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::database::Database;
 use vigilmon_tests::mail::MailServer;
@@ -51,7 +51,7 @@ fn invite(up: &Up, project: &str, email: &str) -> String {
 /// The value of `vigilmon_sign_in_limited_total` for a reason.
 fn limited(up: &Up, reason: &str) -> usize {
     let bearer = format!("Bearer {}", up.context()["token"].as_str().unwrap());
-    let metrics = ask(
+    let metrics = request(
         http::Method::GET,
         &up.url("/metrics"),
         &[("authorization", &bearer)],
@@ -149,7 +149,7 @@ fn an_operator_creates_the_first_account_and_changes_its_password() {
 
     let cookie = other.cookie_header();
     other.post("/sign-out", &[]).expect(303);
-    let replayed = ask(
+    let replayed = request(
         http::Method::GET,
         &up.url("/account"),
         &[("cookie", &cookie)],

@@ -6,7 +6,7 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::command_line::words;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::{programs, wait};
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
@@ -15,12 +15,12 @@ use crate::fixture::{Fixture, WAIT_TIMEOUT};
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn start(directory: &TempDir, arguments: &[&str], token: Option<&str>) -> Process {
-    let plan = Plan::new(programs::vigilmon("vigilmon-agent")).args(arguments);
-    let plan = match token {
-        Some(token) => plan.env("VIGILMON_AGENT_TOKEN", token),
-        None => plan,
+    let builder = ProcessBuilder::new(programs::vigilmon("vigilmon-agent")).args(arguments);
+    let builder = match token {
+        Some(token) => builder.env("VIGILMON_AGENT_TOKEN", token),
+        None => builder,
     };
-    plan.start(&directory.path().join("log"))
+    builder.start(&directory.path().join("log"))
 }
 
 fn wait_for_log(process: &Process, text: &str) {

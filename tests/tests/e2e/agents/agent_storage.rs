@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 use vigilmon_tests::disk::SmallDisk;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{ports, programs, wait};
@@ -53,8 +53,8 @@ impl Host {
         fs::write(self.token_file(), token).unwrap();
     }
 
-    fn plan(&self) -> Plan {
-        Plan::new(programs::vigilmon("vigilmon-agent"))
+    fn plan(&self) -> ProcessBuilder {
+        ProcessBuilder::new(programs::vigilmon("vigilmon-agent"))
             .env("VIGILMON_AGENT_TOKEN_FILE", self.token_file())
             .env("VIGILMON_NAME", "probe")
             .env("VIGILMON_ALLOW_NET", "127.0.0.0/8")
@@ -64,10 +64,10 @@ impl Host {
     }
 
     /// Each process has its own log.
-    fn run(&self, plan: &Plan) -> Process {
+    fn run(&self, builder: &ProcessBuilder) -> Process {
         let log = self.directory.path().join("log");
         let _ = fs::remove_file(&log);
-        plan.start(&log)
+        builder.start(&log)
     }
 
     fn start(&self) -> Process {

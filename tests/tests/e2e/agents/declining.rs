@@ -1,7 +1,7 @@
 //! A remote agent that cannot check the targets of the local network.
 
 use vigilmon_tests::command_line::{json, ok};
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::REGIONS;
@@ -14,7 +14,7 @@ use crate::regions_with_dns::{RegionsWithDns, SITE};
 /// Starts an agent with the default address policy in the region `vps`.
 fn remote_agent(fixture: &Fixture) -> Process {
     let token = ok(&fixture.cli, "agent token add --region vps --join");
-    Plan::new(programs::vigilmon("vigilmon-agent"))
+    ProcessBuilder::new(programs::vigilmon("vigilmon-agent"))
         .env("VIGILMON_AGENT_TOKEN", token.trim())
         .start(&fixture.up.directory().join("vps.log"))
 }

@@ -12,7 +12,7 @@ use vigilmon_tests::command_line::words;
 use vigilmon_tests::database::Database;
 use vigilmon_tests::docs::{self, Reader};
 use vigilmon_tests::network::Network;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::up::{self, Options, Up};
 use vigilmon_tests::{programs, wait};
 
@@ -27,8 +27,8 @@ fn add<'a>(flags: &[&'a str]) -> Vec<&'a str> {
 }
 
 /// An agent whose only setting is the token.
-fn agent(token: &str) -> Plan {
-    Plan::new(programs::vigilmon("vigilmon-agent")).env("VIGILMON_AGENT_TOKEN", token)
+fn agent(token: &str) -> ProcessBuilder {
+    ProcessBuilder::new(programs::vigilmon("vigilmon-agent")).env("VIGILMON_AGENT_TOKEN", token)
 }
 
 /// An agent with a plain token for the region `eu`.

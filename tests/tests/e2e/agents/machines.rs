@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::network::Network;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::{programs, wait};
 
@@ -42,7 +42,7 @@ impl Coordinator {
     }
 
     fn start(&self, run: &str) -> Process {
-        let mut process = Plan::new(programs::vigilmon("vigilmon-coordinator"))
+        let mut process = ProcessBuilder::new(programs::vigilmon("vigilmon-coordinator"))
             .args([
                 Path::new("--config"),
                 &self.directory.path().join("coordinator.toml"),
@@ -86,7 +86,7 @@ impl Agent {
             .replace("#region = \"frankfurt\"", &format!("region = \"{region}\""));
         assert!(settings.contains(address) && settings.contains(region));
         fs::write(at("agent.toml"), settings).unwrap();
-        let process = Plan::new(programs::vigilmon("vigilmon-agent"))
+        let process = ProcessBuilder::new(programs::vigilmon("vigilmon-agent"))
             .args([Path::new("--config"), &at("agent.toml")])
             .directory("/")
             .within(&network.enter(region))

@@ -1,7 +1,7 @@
 //! PagerDuty, Telegram, Teams and ntfy, and the acknowledgment link.
 
 use reqwest::Method;
-use vigilmon_tests::background::ask;
+use vigilmon_tests::background::request;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::words;
 use vigilmon_tests::services::{
@@ -52,7 +52,7 @@ fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
     let button = &push["actions"][0];
     assert_eq!([&button["action"], &button["method"]], ["http", "POST"]);
     let link = button["url"].as_str().unwrap();
-    let status = |method, link: &str| ask(method, link, &[]).unwrap().status;
+    let status = |method, link: &str| request(method, link, &[]).unwrap().status;
     let step = || cli.rows(&["channel", "deliveries", HOOK])[0]["result"].clone();
     assert_eq!(status(Method::POST, &link[..link.len() - 2]), 404);
     assert_eq!(status(Method::GET, link), 200);

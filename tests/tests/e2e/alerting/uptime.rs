@@ -6,7 +6,7 @@ use http::HeaderMap;
 use serde_json::Value;
 use tempfile::TempDir;
 use vigilmon_tests::cli::Cli;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, ports, programs, wait};
 
@@ -28,7 +28,7 @@ impl Site {
     fn start() -> Self {
         let directory = TempDir::new().unwrap();
         let port = ports::free();
-        let mut server = Plan::new(programs::python("python"))
+        let mut server = ProcessBuilder::new(programs::python("python"))
             .args([programs::tests().join("apps/deployed/server.py")])
             .args([port.to_string()])
             .start(&directory.path().join("log"));

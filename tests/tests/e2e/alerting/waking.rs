@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use http::Method;
 use serde_json::{Value, json};
-use vigilmon_tests::background::{ask, get, send};
+use vigilmon_tests::background::{get, request, send};
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{fails, ok};
 use vigilmon_tests::services::{Mock, Received, Services, pushover, twilio};

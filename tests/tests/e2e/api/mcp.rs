@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::command_line::{self, ok};
 use vigilmon_tests::database::Database;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -216,7 +216,7 @@ fn the_official_client_calls_every_tool_through_a_standby() {
 
     for (mode, revision) in [("auto", "2026-07-28"), ("legacy", "2025-11-25")] {
         let script = programs::tests().join("apps/integrators/mcp_client.py");
-        let client = Plan::new(programs::python("python")).args([script]);
+        let client = ProcessBuilder::new(programs::python("python")).args([script]);
         let done = client
             .args([&configuration, mode, &calls.to_string()])
             .command()

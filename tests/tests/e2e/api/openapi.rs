@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tempfile::TempDir;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::{namespaces, programs};
 
 /// Only ends a test that hangs.
@@ -15,7 +15,7 @@ fn run(script: &str) {
     let directory = TempDir::with_prefix("vigilmon-openapi-").unwrap();
     let script = programs::tests().join("apps/openapi").join(script);
     let namespaces = ["--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
-    let mut process = Plan::new(programs::python("python"))
+    let mut process = ProcessBuilder::new(programs::python("python"))
         .args([script, programs::vigilmon("vigilmon")])
         .env("PYTHONDONTWRITEBYTECODE", "1")
         .directory(directory.path())

@@ -1,7 +1,7 @@
 //! Hostnames with several addresses. Loopback addresses are private, so these are in a network namespace.
 
 use vigilmon_tests::dnsmasq::Dnsmasq;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::Options;
 use vigilmon_tests::visitor::Visitor;
@@ -19,7 +19,8 @@ fn a_stale_record_warns_once_across_a_restart_and_a_standby_does_not() {
         return;
     }
     for address in ["2001:db8::1", "2001:db8::2"] {
-        let add = Plan::system("ip").args(["address", "add", address, "dev", "lo", "nodad"]);
+        let add =
+            ProcessBuilder::system("ip").args(["address", "add", address, "dev", "lo", "nodad"]);
         assert!(add.command().status().unwrap().success());
     }
     let target = Target::start_at("2001:db8::1".parse::<std::net::IpAddr>().unwrap());

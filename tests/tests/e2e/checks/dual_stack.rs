@@ -3,7 +3,7 @@
 use std::net::Ipv6Addr;
 
 use vigilmon_tests::dnsmasq::Dnsmasq;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::Options;
 use vigilmon_tests::{namespaces, ports};
@@ -26,7 +26,10 @@ fn the_agents_broken_ipv6_hides_no_refusal_and_causes_no_warning() {
     if !namespaces::enter_network_with(SITE) {
         return;
     }
-    let routes = Plan::system("sh").args(["-ec", ROUTES]).command().status();
+    let routes = ProcessBuilder::system("sh")
+        .args(["-ec", ROUTES])
+        .command()
+        .status();
     assert!(routes.unwrap().success());
     let target = Target::start_at(std::net::IpAddr::from(Ipv6Addr::UNSPECIFIED));
     let dns = Dnsmasq::start(&[

@@ -13,7 +13,7 @@ use vigilmon_tests::dovecot::Dovecot;
 use vigilmon_tests::mail::{MailServer, Protection};
 use vigilmon_tests::ports;
 use vigilmon_tests::postgres::Postgres;
-use vigilmon_tests::process::{Plan, unprivileged_account};
+use vigilmon_tests::process::{ProcessBuilder, unprivileged_account};
 use vigilmon_tests::up::{Options, Up};
 
 use super::{Case, add_monitor, assert_cases};
@@ -23,7 +23,10 @@ use crate::fixture::Fixture;
 /// gets an `smtpd` process, as under inetd, because the master daemon needs root.
 fn start_postfix(directory: &Path) -> String {
     let account = unprivileged_account();
-    let mut id = Plan::new("id").args(["-un"]).account(account).command();
+    let mut id = ProcessBuilder::new("id")
+        .args(["-un"])
+        .account(account)
+        .command();
     let owner = String::from_utf8(id.output().unwrap().stdout).unwrap();
     let path = directory.display();
     let configuration = format!(
@@ -36,7 +39,7 @@ fn start_postfix(directory: &Path) -> String {
     );
     fs::write(directory.join("main.cf"), configuration).unwrap();
     chown(directory, account, account).unwrap();
-    let smtpd = Plan::new("/usr/lib/postfix/sbin/smtpd")
+    let smtpd = ProcessBuilder::new("/usr/lib/postfix/sbin/smtpd")
         .args(["-S"])
         .env("MAIL_CONFIG", directory)
         .account(account);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::docs::{self, Reader};
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::{ports, programs, wait};
 
@@ -29,7 +29,7 @@ impl Site {
     fn start(name: &str, ready: &str, authority: &Authority) -> Self {
         let (directory, port) = (tempfile::tempdir().unwrap(), ports::free());
         authority.issue(directory.path(), |_| {});
-        let mut server = Plan::new(programs::python("python"))
+        let mut server = ProcessBuilder::new(programs::python("python"))
             .args([programs::tests().join(format!("apps/{name}/app.py"))])
             .args([
                 &port.to_string(),
@@ -70,7 +70,8 @@ impl Site {
     fn deactivate_django_users(&self) {
         let script = "import sqlite3\n\
             with sqlite3.connect('db.sqlite3') as db: db.execute('UPDATE auth_user SET is_active = 0')";
-        let python = Plan::new(programs::python("python")).directory(self.directory.path());
+        let python =
+            ProcessBuilder::new(programs::python("python")).directory(self.directory.path());
         assert!(
             python
                 .args(["-c", script])

@@ -3,7 +3,7 @@
 use vigilmon_store::FORMAT;
 use vigilmon_tests::cli::run_without_context;
 use vigilmon_tests::command_line::words;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::{programs, wait};
@@ -18,8 +18,8 @@ const COLUMNS: usize = 80;
 fn the_version_is_printed_with_the_data_format() {
     let version = env!("CARGO_PKG_VERSION");
     for name in ["vigilmon", "vigilmon-coordinator"] {
-        let plan = Plan::new(programs::vigilmon(name)).args(["--version"]);
-        let done = plan.command().output().unwrap();
+        let builder = ProcessBuilder::new(programs::vigilmon(name)).args(["--version"]);
+        let done = builder.command().output().unwrap();
         assert!(done.status.success(), "{done:?}");
         assert_eq!(
             String::from_utf8_lossy(&done.stdout),

@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use http::{HeaderMap, HeaderValue, Method, header};
-use vigilmon_tests::background::{ask, get, post};
+use vigilmon_tests::background::{get, post, request};
 use vigilmon_tests::command_line::{fails, ok};
 use vigilmon_tests::receiver;
 use vigilmon_tests::target::{Behaviour, Target};
@@ -65,7 +65,7 @@ fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
     ];
     let cookie = session_cookie(&fixture.up);
     for (path, name) in pages {
-        let page = ask(Method::GET, &fixture.up.url(path), &[("cookie", &cookie)]).unwrap();
+        let page = request(Method::GET, &fixture.up.url(path), &[("cookie", &cookie)]).unwrap();
         assert!(
             page.body.contains(&format!(">{name}</a>")),
             "{path}: {}",

@@ -2,9 +2,9 @@
 
 use http::Method;
 use vigilmon_common::join_token::JoinToken;
-use vigilmon_tests::background::ask;
+use vigilmon_tests::background::request;
 use vigilmon_tests::command_line::words;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{Page, Visitor};
@@ -33,8 +33,10 @@ fn element_text(page: &Page, id: &str) -> String {
 fn run_script(up: &Up, script: &str, log: &str) -> Process {
     let agent = programs::vigilmon("vigilmon-agent");
     let path = format!("{}:/usr/bin:/bin", agent.parent().unwrap().display());
-    let plan = Plan::new("/bin/sh").env("PATH", path).args(["-c", script]);
-    plan.start(&up.directory().join(log))
+    let builder = ProcessBuilder::new("/bin/sh")
+        .env("PATH", path)
+        .args(["-c", script]);
+    builder.start(&up.directory().join(log))
 }
 
 fn wait_for(visitor: &Visitor, path: &str, text: &str) -> Page {
@@ -231,7 +233,7 @@ fn operators_see_the_findings_of_doctor_with_problems_first() {
     }
     let cookie = operator.cookie_header();
     let headers = [("cookie", cookie.as_str()), ("x-vigilmon-part", "1")];
-    let update = ask(Method::GET, &up.url(PATH), &headers).unwrap();
+    let update = request(Method::GET, &up.url(PATH), &headers).unwrap();
     assert_eq!(update.status, 200);
     assert!(!update.body.contains("findings"), "{}", update.body);
 
@@ -281,7 +283,7 @@ fn unknown_urls_and_wrong_methods_get_an_error_page() {
         );
     }
 
-    let request = |method, path: &str| ask(method, &up.url(path), &[]).unwrap();
+    let request = |method, path: &str| request(method, &up.url(path), &[]).unwrap();
     for method in [Method::HEAD, Method::POST] {
         assert_eq!(request(method, "/nope").status, 404);
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use http::Method;
-use vigilmon_tests::background::{ask, get};
+use vigilmon_tests::background::{get, request};
 use vigilmon_tests::command_line::ok;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
@@ -98,7 +98,9 @@ fn only_the_demo_page_on_this_machine_signs_in_without_a_credential() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let status_with = |header: (&str, &str)| {
         let headers = [("origin", "http://other.example"), header];
-        ask(Method::POST, &up.url(PATH), &headers).unwrap().status
+        request(Method::POST, &up.url(PATH), &headers)
+            .unwrap()
+            .status
     };
     assert_eq!(status_with(("sec-fetch-site", "cross-site")), 403);
     assert_eq!(status_with(("host", "other.example")), 421);

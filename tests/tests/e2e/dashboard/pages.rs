@@ -2,7 +2,7 @@
 
 use http::{HeaderMap, HeaderValue, Method, Version, header};
 use serde_json::Value;
-use vigilmon_tests::background::{Answer, ask, get, post, wait_for};
+use vigilmon_tests::background::{Response, get, post, request, wait_for};
 use vigilmon_tests::receiver::SECRET;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -31,10 +31,10 @@ fn the_demo_page_shows_an_outage_and_its_recovery() {
     };
     wait::until_true("both monitors are up", WAIT_TIMEOUT, || monitors_are("up"));
 
-    let cross_site = ask(Method::POST, &up.url("/demo/break"), &[]).unwrap();
+    let cross_site = request(Method::POST, &up.url("/demo/break"), &[]).unwrap();
     assert_eq!(cross_site.status, 403, "a cross-site request is rejected");
     assert_eq!(
-        ask(Method::POST, &up.url("/demo/break"), &[DEMO_HEADER])
+        request(Method::POST, &up.url("/demo/break"), &[DEMO_HEADER])
             .unwrap()
             .status,
         204
@@ -52,7 +52,7 @@ fn the_demo_page_shows_an_outage_and_its_recovery() {
     );
 
     assert_eq!(
-        ask(Method::POST, &up.url("/demo/mend"), &[DEMO_HEADER])
+        request(Method::POST, &up.url("/demo/mend"), &[DEMO_HEADER])
             .unwrap()
             .status,
         204
@@ -82,7 +82,7 @@ fn the_demo_job_keeps_pinging_while_the_site_is_broken_for_one_region() {
         job()["status"] == "up"
     });
     let broken = up.url("/demo/break?region=us-east");
-    let response = ask(Method::POST, &broken, &[DEMO_HEADER]).unwrap();
+    let response = request(Method::POST, &broken, &[DEMO_HEADER]).unwrap();
     assert_eq!(response.status, 204);
     // Three pings take longer than the heartbeat's allowed time.
     for _ in 0..3 {
@@ -167,7 +167,8 @@ fn monitor_subject_count(up: &Up, prefix: &str) -> usize {
 #[test]
 fn unknown_host_names_are_rejected() {
     let up = Up::start(&Options::new().args(&["--demo"]));
-    let get_with_host = |host: &str| ask(Method::GET, &up.url("/demo/state"), &[("host", host)]);
+    let get_with_host =
+        |host: &str| request(Method::GET, &up.url("/demo/state"), &[("host", host)]);
     let address = up.url("").trim_start_matches("http://").to_owned();
     assert_eq!(get_with_host(&address).unwrap().status, 200);
     let rebound = get_with_host("rebound.example.com").unwrap();
@@ -179,7 +180,8 @@ fn unknown_host_names_are_rejected() {
 fn a_deeply_nested_origin_is_foreign_and_does_not_stop_alerts() {
     let (fixture, site) = (Fixture::start(), Target::start());
     let nested = format!("{}http://example.test/", "blob:".repeat(12_800));
-    let status_of = |url: &str| ask(Method::POST, url, &[("origin", &nested)]).map(|it| it.status);
+    let status_of =
+        |url: &str| request(Method::POST, url, &[("origin", &nested)]).map(|it| it.status);
     for path in ["/sign-in", "/api/v1/mcp"] {
         assert_eq!(status_of(&fixture.up.url(path)), Some(403), "{path}");
     }
@@ -223,7 +225,7 @@ fn failed_sign_ins_are_throttled_but_a_valid_token_is_accepted() {
     let by_token = || post_form("/sign-in", "token=vtk_guessed");
     let look_at_link = || get(&up.url("/sign-in/guessed")).unwrap();
     let by_link = || post_form("/sign-in/guessed", "");
-    let attempts: [(&dyn Fn() -> Answer, u16); 3] =
+    let attempts: [(&dyn Fn() -> Response, u16); 3] =
         [(&by_token, 422), (&look_at_link, 410), (&by_link, 410)];
     for (way, failed) in attempts {
         assert_eq!(way().status, failed);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use vigilmon_tests::background::{self, ask, wait_for};
+use vigilmon_tests::background::{self, request, wait_for};
 use vigilmon_tests::command_line::words;
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::rest::Rest;
@@ -114,7 +114,7 @@ fn pages_redirects_and_links_stay_in_the_project_of_the_path() {
     ];
     let pause = up.url(&format!("{path}/pause"));
     assert_eq!(
-        ask(http::Method::POST, &pause, &from_elsewhere)
+        request(http::Method::POST, &pause, &from_elsewhere)
             .unwrap()
             .status,
         403

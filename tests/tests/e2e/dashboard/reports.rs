@@ -6,7 +6,7 @@ use http::Method;
 use serde_json::Value;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::Month;
-use vigilmon_tests::background::{ask, get};
+use vigilmon_tests::background::{get, request};
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::words;
 use vigilmon_tests::up::{Options, Up};
@@ -291,7 +291,7 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
             ("x-vigilmon-part", "1"),
             ("if-none-match", tag),
         ];
-        ask(Method::GET, &url, &headers).unwrap()
+        request(Method::GET, &url, &headers).unwrap()
     };
     let mut added = 0;
     wait::until_true(

@@ -83,7 +83,7 @@ fn metrics(fixture: &HeartbeatFixture) -> String {
     let token = fixture.cli.ok(&add);
     let bearer = format!("Bearer {}", token.trim());
     let headers = [("authorization", &*bearer)];
-    let response = background::ask(Method::GET, &fixture.up.url("/metrics"), &headers).unwrap();
+    let response = background::request(Method::GET, &fixture.up.url("/metrics"), &headers).unwrap();
     assert_eq!(response.status, 200, "{response:?}");
     response.body
 }

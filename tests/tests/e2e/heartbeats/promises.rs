@@ -113,7 +113,7 @@ fn get_head_post_and_put_count_with_any_body_and_content_type_at_every_url() {
         for end in ["", "/", "/start", "/0", "/log"] {
             let url = format!("{url}{end}");
             for method in [Method::GET, Method::HEAD, Method::POST, Method::PUT] {
-                let response = background::ask(method.clone(), &url, &[]).unwrap();
+                let response = background::request(method.clone(), &url, &[]).unwrap();
                 let body = if method == Method::HEAD { "" } else { "OK" };
                 assert_eq!(
                     (response.status, &*response.body),

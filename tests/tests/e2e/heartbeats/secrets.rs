@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use http::{HeaderMap, HeaderValue, Method, header};
-use vigilmon_tests::background::{ask, post, send};
+use vigilmon_tests::background::{post, request, send};
 use vigilmon_tests::discord::Discord;
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::slack::Slack;
@@ -38,10 +38,10 @@ fn a_ping_token_appears_in_no_log_notification_export_or_viewer_page() {
             "?rid=%20",
             "/log/more",
         ] {
-            let _ = ask(Method::GET, &format!("{url}{end}"), &[]);
+            let _ = request(Method::GET, &format!("{url}{end}"), &[]);
         }
         let _ = send(Method::POST, url, "text/plain", &vec![b'x'; 2 << 20]);
-        let _ = ask(Method::DELETE, url, &[]);
+        let _ = request(Method::DELETE, url, &[]);
     }
     // Add the channels last. After so many failures and recoveries, they would receive the miss in
     // a digest.
@@ -79,7 +79,7 @@ fn a_ping_token_appears_in_no_log_notification_export_or_viewer_page() {
     }
     let bearer = format!("Bearer {viewer}");
     let headers = [("authorization", bearer.as_str())];
-    let metrics = ask(Method::GET, &fixture.up.url("/metrics"), &headers).unwrap();
+    let metrics = request(Method::GET, &fixture.up.url("/metrics"), &headers).unwrap();
     assert!(metrics.body.contains("vigilmon_heartbeat"), "{metrics:?}");
     secrets.assert_not_in("the metrics", &metrics.body);
     assert_events_hide_secrets(&fixture, viewer, &secrets);
@@ -223,7 +223,7 @@ fn assert_pages_hide_secrets(
         "/incidents",
         &incident,
     ] {
-        let page = ask(Method::GET, &fixture.up.url(path), &[("cookie", &cookie)]).unwrap();
+        let page = request(Method::GET, &fixture.up.url(path), &[("cookie", &cookie)]).unwrap();
         assert_eq!(page.status, 200, "{path}");
         secrets.assert_not_in(path, &page.body);
     }

@@ -3,7 +3,7 @@
 use std::assert_matches;
 
 use http::{HeaderMap, Method};
-use vigilmon_tests::background::{self, ask, send};
+use vigilmon_tests::background::{self, request, send};
 use vigilmon_tests::up::Options;
 
 use super::{HeartbeatFixture, http_get, ping, pings, signals};
@@ -54,11 +54,11 @@ fn an_unknown_token_returns_404_and_is_not_echoed() {
         );
         assert!(!response.body.contains(token), "{response:?}");
     }
-    let response = ask(Method::DELETE, &url, &[]).unwrap();
+    let response = request(Method::DELETE, &url, &[]).unwrap();
     assert_eq!(response.status, 405);
     assert_eq!(response.headers["allow"], "GET, HEAD, POST, PUT");
     // Pings are accepted with any `Host` header.
-    let inner = ask(Method::GET, &url, &[("host", "monitor.internal:8440")]);
+    let inner = request(Method::GET, &url, &[("host", "monitor.internal:8440")]);
     assert_eq!(inner.unwrap().status, 200);
     assert_eq!(fixture.show("job")["pings"], 1);
 }
@@ -68,7 +68,7 @@ fn a_post_only_heartbeat_does_not_count_get_requests() {
     let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1h", "--post-only"]);
     for method in [Method::GET, Method::HEAD, Method::PUT] {
-        let response = ask(method.clone(), &url, &[]).unwrap();
+        let response = request(method.clone(), &url, &[]).unwrap();
         assert_eq!(response.status, 405, "{method}");
         assert_eq!(response.headers["allow"], "POST");
     }

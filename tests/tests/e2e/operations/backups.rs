@@ -8,7 +8,7 @@ use std::process::Command;
 use serde_json::Value;
 use vigilmon_tests::cli::run_without_context;
 use vigilmon_tests::command_line::words;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::{programs, wait};
@@ -31,7 +31,7 @@ pub(crate) fn restore(file: &Path, data: &Path, keys: Option<&Path>) -> (i32, St
     if let Some(keys) = keys {
         args.extend([Path::new("--keys"), keys]);
     }
-    let done = Plan::new(programs::vigilmon("vigilmon-coordinator"))
+    let done = ProcessBuilder::new(programs::vigilmon("vigilmon-coordinator"))
         .args(args)
         .command()
         .output()

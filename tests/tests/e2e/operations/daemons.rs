@@ -11,7 +11,7 @@ use vigilmon_tests::agent::Agent;
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::cli::run_without_context;
 use vigilmon_tests::command_line::words;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{REGIONS, Up};
@@ -27,7 +27,7 @@ fn directory() -> TempDir {
 
 /// Runs a binary and returns its exit code and standard error.
 fn run(program: &str, arguments: &[&str]) -> (Option<i32>, String) {
-    let done = Plan::new(programs::vigilmon(program))
+    let done = ProcessBuilder::new(programs::vigilmon(program))
         .args(arguments)
         .command()
         .output()
@@ -188,7 +188,7 @@ fn serves_certificate(port: u16, name: &str, trusted: &reqwest::Certificate) -> 
 }
 
 fn coordinator(file: &Path) -> Process {
-    Plan::new(programs::vigilmon("vigilmon-coordinator"))
+    ProcessBuilder::new(programs::vigilmon("vigilmon-coordinator"))
         .args([Path::new("--config"), file])
         .start(&file.with_extension("log"))
 }
@@ -277,7 +277,7 @@ fn expiring_certificates_of_both_ports_are_reported_until_they_are_reloaded() {
     let file = directory.path().join("coordinator.toml");
     let listener = "listen = '127.0.0.1:0'\ntls_cert_file = 'cert.pem'\ntls_key_file = 'key.pem'";
     fs::write(&file, format!("[http]\n{listener}\n[grpc]\n{listener}\n")).unwrap();
-    let process = Plan::new(programs::vigilmon("vigilmon-coordinator"))
+    let process = ProcessBuilder::new(programs::vigilmon("vigilmon-coordinator"))
         .args([Path::new("--config"), &file])
         .directory(directory.path())
         .start(&file.with_extension("log"));
@@ -329,7 +329,7 @@ fn an_agent_reports_its_status_and_reloads_its_token_on_sighup() {
     let (token, authority) = (directory.path().join("token"), up.data().join("ca.pem"));
     fs::write(&token, "vta_unknown").unwrap();
     let coordinator = format!("https://{}", up.grpc());
-    let plan = Plan::new(programs::vigilmon("vigilmon-agent"))
+    let builder = ProcessBuilder::new(programs::vigilmon("vigilmon-agent"))
         .args([
             "--coordinator",
             &coordinator,
@@ -341,9 +341,9 @@ fn an_agent_reports_its_status_and_reloads_its_token_on_sighup() {
         .env("VIGILMON_CA_FILE", &authority)
         .env("VIGILMON_AGENT_TOKEN_FILE", &token)
         .env("VIGILMON_METRICS", format!("127.0.0.1:{metrics}"));
-    let health = || plan.command().arg("--health").status().unwrap().code();
+    let health = || builder.command().arg("--health").status().unwrap().code();
     assert_eq!(health(), Some(1), "the health check fails before startup");
-    let mut process = plan.start(&directory.path().join("log"));
+    let mut process = builder.start(&directory.path().join("log"));
     let status = |path: &str| {
         background::get(&format!("http://127.0.0.1:{metrics}{path}"))
             .map(|response| response.status)

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use vigilmon_common::join_token::JoinToken;
 use vigilmon_common::name::Region;
 use vigilmon_common::redact::Secret;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::programs;
 
 /// The highest allowed exposure score of `systemd-analyze security`, in tenths. The worst score is
@@ -45,7 +45,7 @@ fn help_of(name: &str, subcommand: &[&str]) -> String {
 
 #[track_caller]
 fn assert_valid_config(name: &str, file: &Path) {
-    let done = Plan::new(program(name))
+    let done = ProcessBuilder::new(program(name))
         .args([Path::new("--check-config"), Path::new("--config"), file])
         .command()
         .output()

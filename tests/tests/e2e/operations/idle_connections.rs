@@ -9,7 +9,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 use vigilmon_tests::agent::Agent;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, ports, programs, wait};
@@ -128,7 +128,7 @@ fn https_and_metrics_requests_get_past_idle_connections() {
          tls_cert_file = \"cert.pem\"\ntls_key_file = \"key.pem\"\n"
     );
     std::fs::write(path("coordinator.toml"), settings).unwrap();
-    let mut process = Plan::new(programs::vigilmon("vigilmon-coordinator"))
+    let mut process = ProcessBuilder::new(programs::vigilmon("vigilmon-coordinator"))
         .args(["--grpc", &grpc, "--metrics", &metrics, "--config"])
         .args([path("coordinator.toml")])
         .within(&descriptor_limit())

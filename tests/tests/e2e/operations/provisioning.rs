@@ -14,7 +14,7 @@ use vigilmon_tests::cli::Cli;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::database::Database;
 use vigilmon_tests::docs::{self, Reader};
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{ports, programs, wait};
 
@@ -23,8 +23,8 @@ mod volumes;
 const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 const ADDRESS: &str = "monitor.example.org:8441";
 
-fn coordinator() -> Plan {
-    Plan::new(programs::vigilmon("vigilmon-coordinator"))
+fn coordinator() -> ProcessBuilder {
+    ProcessBuilder::new(programs::vigilmon("vigilmon-coordinator"))
 }
 
 fn init_command(out: &Path, regions: &str, address: &str) -> Command {
@@ -187,7 +187,7 @@ fn the_documented_commands_connect_an_agent_without_any_api_call() {
     reader.types(&init.unwrap().replace(ADDRESS, &grpc));
     let keys = reader.directory().join("keys");
     let mut up = Up::start(&provisioned(Options::coordinator(), &keys).args(&["--grpc", &grpc]));
-    let mut agent = Plan::new(programs::vigilmon("vigilmon-agent"))
+    let mut agent = ProcessBuilder::new(programs::vigilmon("vigilmon-agent"))
         .env("VIGILMON_AGENT_TOKEN_FILE", keys.join("eu.token"))
         .env("VIGILMON_NAME", "eu-1")
         .start(&reader.directory().join("agent.log"));
@@ -379,9 +379,13 @@ fn a_token_in_the_wrong_place_is_rejected_without_being_shown() {
             ("vigilmon", "--context|TOKEN|monitor|list"),
             ("vigilmon-agent", "--check-config|TOKEN"),
         ] {
-            let plan = Plan::new(programs::vigilmon(program))
+            let builder = ProcessBuilder::new(programs::vigilmon(program))
                 .args(arguments.replace("TOKEN", token).split('|'));
-            let output = plan.directory(directory.path()).command().output().unwrap();
+            let output = builder
+                .directory(directory.path())
+                .command()
+                .output()
+                .unwrap();
             let shown = text(&[output.stdout, output.stderr].concat());
             assert!(!output.status.success(), "{arguments}: {shown}");
             assert_no_secret(&shown);

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use vigilmon_tests::command_line::{json, ok};
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, programs, wait};
@@ -239,7 +239,7 @@ fn a_directory_with_backups_but_no_stores_is_rejected_with_the_advice_to_restore
     for _with_format_file in [false, true] {
         let (code, stderr) = restore(&file, &data, Some(&up.data()));
         assert!(code == 1 && stderr.contains(ADVICE), "{stderr}");
-        let start = Plan::new(programs::vigilmon("vigilmon-coordinator"))
+        let start = ProcessBuilder::new(programs::vigilmon("vigilmon-coordinator"))
             .args([Path::new("--data"), &data])
             .args(["--http", "127.0.0.1:0", "--grpc", "127.0.0.1:0"]);
         let started = start.command().output().unwrap();

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use tempfile::TempDir;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::{ports, programs};
 
 use crate::fixture::WAIT_TIMEOUT;
@@ -53,7 +53,7 @@ impl Manager {
 fn start_as_service(program: &str, directory: &Path, arguments: &[&str]) -> (Process, Manager) {
     let socket = directory.join("notify");
     let manager = Manager::listen(&socket);
-    let process = Plan::new(programs::vigilmon(program))
+    let process = ProcessBuilder::new(programs::vigilmon(program))
         .args(arguments)
         .env("NOTIFY_SOCKET", &socket)
         .env("WATCHDOG_USEC", WATCHDOG.as_micros().to_string())

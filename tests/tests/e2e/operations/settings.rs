@@ -5,7 +5,7 @@ use std::fs;
 use http::{HeaderMap, Method};
 use serde_json::{Value, json};
 use vigilmon_tests::agent::Agent;
-use vigilmon_tests::background::{self, Answer};
+use vigilmon_tests::background::{self, Response};
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::command_line::{fails, json, ok};
 use vigilmon_tests::database::Database;
@@ -53,8 +53,8 @@ fn with_token(up: &Up) -> Visitor {
     Visitor::with_token(up, up.context()["token"].as_str().unwrap())
 }
 
-fn get_as(up: &Up, host: &str, path: &str) -> Answer {
-    let response = background::ask(Method::GET, &up.url(path), &[("Host", host)]);
+fn get_as(up: &Up, host: &str, path: &str) -> Response {
+    let response = background::request(Method::GET, &up.url(path), &[("Host", host)]);
     response.unwrap()
 }
 

@@ -27,7 +27,7 @@ use vigilmon_store::{DataDir, HistoryStore, ResultQuery, State};
 use vigilmon_tests::cli::{Cli, run_without_context};
 use vigilmon_tests::command_line::words;
 use vigilmon_tests::database::Database;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, programs, wait};
 
@@ -298,7 +298,7 @@ pub(super) fn restored(format: impl Display + Copy) -> TempDir {
     let keys = original.path().join("data");
     // A restore must not depend on the host's time zones.
     let zones = zone_directory("Office");
-    let restored = Plan::new(programs::vigilmon("vigilmon-coordinator"))
+    let restored = ProcessBuilder::new(programs::vigilmon("vigilmon-coordinator"))
         .env("TZDIR", zones.path())
         .args([Path::new("restore"), Path::new("--data"), &data])
         .args([

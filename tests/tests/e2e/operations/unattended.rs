@@ -12,7 +12,7 @@ use vigilmon_common::shell::shell_word;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::namespaces::{self, with_var_lib};
 use vigilmon_tests::network::Network;
-use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::process::{Process, ProcessBuilder};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, ports, programs, wait};
 
@@ -54,17 +54,17 @@ impl Container {
     }
 
     /// `vigilmon` with the variables of the image, and without those of this machine.
-    fn plan(&self, before: &[OsString], line: &str) -> Plan {
+    fn plan(&self, before: &[OsString], line: &str) -> ProcessBuilder {
         let mut within = self.network.enter("server");
         within.extend(with_var_lib(self.directory.path()));
         within.extend_from_slice(before);
-        let plan = Plan::new(programs::vigilmon("vigilmon"))
+        let builder = ProcessBuilder::new(programs::vigilmon("vigilmon"))
             .args(line.split(' '))
             .directory(self.directory.path())
             .within(&within);
         let host = ["HOME", "KUBERNETES_SERVICE_HOST", "container"].map(|name| (name, ""));
         let variables = host.into_iter().chain(IMAGE);
-        variables.fold(plan, |plan, (name, value)| plan.env(name, value))
+        variables.fold(builder, |builder, (name, value)| builder.env(name, value))
     }
 
     fn start(&self, line: &str) -> Process {
@@ -80,12 +80,12 @@ impl Container {
     /// The response headers and body, as the client receives them.
     fn curl(&self, arguments: &[&str]) -> String {
         // Port 9000 is mapped to 8440, as with `docker run -p 9000:8440`.
-        let plan = Plan::system("curl")
+        let builder = ProcessBuilder::system("curl")
             .args(["-sSi", "--connect-to", ":9000:10.77.0.1:8440"])
             .args(arguments)
             .directory(self.directory.path())
             .within(&self.network.enter("client"));
-        stdout(&plan.command().output().unwrap())
+        stdout(&builder.command().output().unwrap())
     }
 }
 
@@ -215,11 +215,11 @@ fn in_terminal(directory: &TempDir, before: &[OsString]) -> Process {
         "exec setpriv --pdeathsig KILL -- {} {arguments}",
         words.join(" ")
     );
-    let plan = Plan::system("script")
+    let builder = ProcessBuilder::system("script")
         .args(["--quiet", "--flush", "--command", &line, "/dev/null"])
         .env("SHELL", "/bin/sh")
         .directory(directory.path());
-    ready(plan.start(&directory.path().join("log")))
+    ready(builder.start(&directory.path().join("log")))
 }
 
 #[test]
@@ -264,7 +264,7 @@ fn a_region_that_joined_later_survives_a_restart() {
     let address = format!("https://{}", up.grpc());
     let add = ["agent", "token", "add", "--region", "eu", "--join"];
     let token = up.cli().ok(&[&add[..], &["--address", &address]].concat());
-    let _agent = Plan::new(programs::vigilmon("vigilmon-agent"))
+    let _agent = ProcessBuilder::new(programs::vigilmon("vigilmon-agent"))
         .args(["--name", "eu-1"])
         .env("VIGILMON_AGENT_TOKEN", token.trim())
         .start(&up.directory().join("agent.log"));
@@ -297,13 +297,15 @@ fn every_empty_variable_counts_as_unset() {
         ("vigilmon-agent", "", "--check-config"),
     ] {
         let run = |arguments: &str, names: &BTreeSet<&str>, value: &str| {
-            let plan = Plan::new(programs::vigilmon(program))
+            let builder = ProcessBuilder::new(programs::vigilmon(program))
                 .args(command.split_whitespace().chain(arguments.split(' ')))
                 .env("HOME", directory.path())
                 .directory(directory.path())
                 .within(&namespaces::without_installation(directory.path()));
-            let plan = names.iter().fold(plan, |plan, name| plan.env(name, value));
-            plan.command().output().unwrap()
+            let builder = names
+                .iter()
+                .fold(builder, |builder, name| builder.env(name, value));
+            builder.command().output().unwrap()
         };
         let help = stdout(&run("--help", &BTreeSet::new(), ""));
         let words = help.split(|c: char| !c.is_ascii_uppercase() && c != '_');
@@ -324,11 +326,11 @@ fn of_the_empty_variables_only_the_references_override_the_config_file() {
     let settings = "[references]\ntargets = [\"old:port\"]\n[proxy]\nurl = \"ftp://proxy\"\n";
     fs::write(directory.path().join("agent.toml"), settings).unwrap();
     let check = |empty: &str| {
-        let plan = Plan::new(programs::vigilmon("vigilmon-agent"))
+        let builder = ProcessBuilder::new(programs::vigilmon("vigilmon-agent"))
             .args(["--check-config", "--config", "agent.toml"])
             .env(empty, "")
             .directory(directory.path());
-        stderr(&plan.command().output().unwrap())
+        stderr(&builder.command().output().unwrap())
     };
     assert_contains(
         &check("VIGILMON_PROXY"),
@@ -350,13 +352,13 @@ fn an_unreadable_system_context_suggests_sudo() {
     // Without capabilities, file permissions also apply to root.
     within.extend(["setpriv", "--bounding-set=-all", "--inh-caps=-all"].map(OsString::from));
     let list = |arguments: &[&str]| {
-        let plan = Plan::new(programs::vigilmon("vigilmon"))
+        let builder = ProcessBuilder::new(programs::vigilmon("vigilmon"))
             .args(["monitor", "list"])
             .args(arguments)
             .env("HOME", directory.path())
             .directory(directory.path())
             .within(&within);
-        stderr(&plan.command().output().unwrap())
+        stderr(&builder.command().output().unwrap())
     };
     assert_contains(&list(&[]), &["no endpoint specified"]);
 
@@ -417,7 +419,7 @@ fn a_coordinator_that_cannot_write_its_log_keeps_running_and_stops_on_sigterm() 
     let directory = TempDir::with_prefix("vigilmon-full-log-").unwrap();
     let [http, grpc] = [ports::free(), ports::free()].map(|port| format!("127.0.0.1:{port}"));
     let full_log = ["sh", "-c", r#"exec "$@" 2>/dev/full"#, "sh"].map(OsString::from);
-    let mut server = Plan::new(programs::vigilmon("vigilmon-coordinator"))
+    let mut server = ProcessBuilder::new(programs::vigilmon("vigilmon-coordinator"))
         .args(["--data", "data", "--http", &http, "--grpc", &grpc])
         .directory(directory.path())
         .within(&full_log)

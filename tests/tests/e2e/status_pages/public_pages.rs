@@ -7,7 +7,7 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
-use vigilmon_tests::background::{ask, get, wait_for};
+use vigilmon_tests::background::{get, request, wait_for};
 use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::ping_load::PingLoad;
 use vigilmon_tests::up::{Options, Up};
@@ -132,7 +132,7 @@ fn a_custom_domain_serves_only_its_page_even_when_signed_in() {
     let token = format!("Bearer {}", token.unwrap());
     let request = |host: &str, method: Method, path: &str| {
         let headers = [("host", host), ("authorization", token.as_str())];
-        ask(method, &up.url(path), &headers).unwrap()
+        request(method, &up.url(path), &headers).unwrap()
     };
     let page = request(HOST, Method::GET, "/");
     assert_eq!(page.status, 200);

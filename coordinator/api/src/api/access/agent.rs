@@ -36,7 +36,7 @@ impl AgentAccess {
 
     delegate! {
         pub async fn connect(
-            arrival: ConnectingAgent, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>
+            connecting: ConnectingAgent, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>
         ) -> Result<Snapshot, CommandError>;
         pub async fn disconnect(agent: AgentId, session: SessionId);
         pub async fn snapshot(agent: AgentId) -> Result<Snapshot, CommandError>;

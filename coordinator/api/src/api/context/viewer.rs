@@ -99,7 +99,7 @@ impl Viewer {
         pub fn effective_routing() -> Routing;
         pub fn effective_channel(channel: Channel) -> Channel;
         pub fn statuses() -> &MonitorStatuses;
-        pub fn remarks() -> &StatusCache<StatusNotes>;
+        pub fn status_notes() -> &StatusCache<StatusNotes>;
         pub fn readings() -> &MonitorReadings;
         pub fn heartbeat_statuses() -> &HeartbeatStatuses;
         pub fn entry_statuses(of: &[MonitorId]) -> Vec<Option<EntryStatus>>;

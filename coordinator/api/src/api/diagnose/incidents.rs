@@ -57,9 +57,9 @@ pub(super) fn monitors(
     count: usize,
 ) -> Vec<Finding> {
     let found = open.iter().flat_map(|incident| match &incident.subject {
-        Subject::System(facts) if incident.reason.code == ReasonCode::MonitorsUnjudged => {
+        Subject::System(details) if incident.reason.code == ReasonCode::MonitorsUnjudged => {
             let remedy = "run `vigilmon monitor show NAME` to see the cause in each region";
-            let text = facts.summary.clone();
+            let text = details.summary.clone();
             vec![finding("monitors", FindingLevel::Fail, text, remedy)]
         }
         Subject::System(_) => without_quorum(
@@ -131,16 +131,16 @@ pub(super) fn resolved_while_down(ctx: &Operator) -> Option<Finding> {
 /// Regional incidents that notify no channel. With two regions, these include an outage from outside.
 fn unrouted_regional(open: &[std::sync::Arc<Incident>], routing: &Routing) -> Option<Finding> {
     let is_unrouted = |incident: &Incident| {
-        let case = MatchInput::of(incident);
+        let input = MatchInput::of(incident);
         incident.scope == Scope::Regional
             && incident.notified.is_empty()
-            && matching::select_channels(&case, &[], routing).is_empty()
-            && matching::steps(&case, routing).next().is_none()
+            && matching::select_channels(&input, &[], routing).is_empty()
+            && matching::steps(&input, routing).next().is_none()
     };
     let mut names: Vec<&str> = open
         .iter()
         .filter_map(|incident| match &incident.subject {
-            Subject::Monitor(facts) if is_unrouted(incident) => Some(facts.name.as_str()),
+            Subject::Monitor(details) if is_unrouted(incident) => Some(details.name.as_str()),
             Subject::Monitor(_) | Subject::System(_) => None,
         })
         .collect();
@@ -165,9 +165,9 @@ pub(super) fn incidents(
         match &incident.subject {
             // The region, monitor and heartbeat findings already cover these.
             Subject::System(_) if is_found_elsewhere(incident.reason.code) => None,
-            Subject::System(facts) => {
+            Subject::System(details) => {
                 let remedy = format!("run `vigilmon incident show {id}`");
-                let text = facts.summary.clone();
+                let text = details.summary.clone();
                 let level = match incident.reason.code {
                     ReasonCode::CertificateExpiring | ReasonCode::BackupFailing => {
                         FindingLevel::Warn
@@ -176,11 +176,11 @@ pub(super) fn incidents(
                 };
                 Some(finding("incidents", level, text, &remedy))
             }
-            Subject::Monitor(facts) if facts.is_incoming() => None,
-            Subject::Monitor(facts) => long_running_days(incident, now).map(|days| {
+            Subject::Monitor(details) if details.is_incoming() => None,
+            Subject::Monitor(details) => long_running_days(incident, now).map(|days| {
                 let text = format!(
                     "{} has been down for {}",
-                    facts.name,
+                    details.name,
                     pluralize(days, "day")
                 );
                 let remedy = "fix the target, or pause or remove the monitor";
@@ -209,10 +209,10 @@ fn long_running_days(incident: &Incident, now: Time) -> Option<u64> {
 fn long_running_alerts(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Finding> {
     let mut by_days: BTreeMap<u64, Vec<&MonitorDetails>> = BTreeMap::new();
     for incident in open {
-        if let Some(facts) = incident.firing_critical_alert()
+        if let Some(details) = incident.firing_critical_alert()
             && let Some(days) = long_running_days(incident, now)
         {
-            by_days.entry(days).or_default().push(facts);
+            by_days.entry(days).or_default().push(details);
         }
     }
     let remedy = "fix the cause, or change the rule or its severity in the sender";

@@ -45,10 +45,10 @@ pub(super) async fn agent_issues(ctx: &Operator) -> Result<Vec<Finding>> {
 pub(super) fn intermediaries(ctx: &Operator) -> Option<Finding> {
     let directory = ctx.directory();
     let requires_text = |http: &HttpSpec| !http.contains.is_empty() || !http.matches.is_empty();
-    let remarks = ctx.remarks().read().clone();
-    let names: BTreeSet<&str> = remarks
+    let status_notes = ctx.status_notes().read().clone();
+    let names: BTreeSet<&str> = status_notes
         .iter()
-        .filter(|(_, remarks)| remarks.hint.is_some())
+        .filter(|(_, status_notes)| status_notes.hint.is_some())
         .filter_map(|(id, _)| directory.monitor_by_id(*id))
         .filter(|it| !it.spec.kind.expand().http().is_some_and(requires_text))
         .map(|it| it.spec.name.as_str())

@@ -84,13 +84,13 @@ mod tests {
     #[test]
     fn the_subject_uses_the_wording_of_notifications() {
         let of = |code: &str, scope: v1::Scope| {
-            let facts = v1::MonitorFacts {
+            let details = v1::MonitorFacts {
                 name: "job".to_owned(),
                 ..Default::default()
             };
             subject_text(&v1::Incident {
                 scope: scope.into(),
-                subject: Some(v1::incident::Subject::Monitor(facts)),
+                subject: Some(v1::incident::Subject::Monitor(details)),
                 reason: Some(v1::Reason {
                     code: code.to_owned(),
                     ..Default::default()

@@ -68,20 +68,20 @@ pub(super) fn print(newest_first: &[v1::Incident], format: Format) {
 fn rows(newest_first: &[v1::Incident]) -> Vec<Row<'_>> {
     let mut rows = BTreeMap::new();
     for incident in newest_first {
-        let Some(v1::incident::Subject::Monitor(facts)) = &incident.subject else {
+        let Some(v1::incident::Subject::Monitor(details)) = &incident.subject else {
             continue;
         };
         let is_alert = is_incoming(incident);
-        let rule = facts.labels.get(RULE_LABEL);
+        let rule = details.labels.get(RULE_LABEL);
         let name = rule
             .filter(|it| is_alert && !it.is_empty())
-            .unwrap_or(&facts.name);
-        let identity = if is_alert { name } else { &facts.id };
+            .unwrap_or(&details.name);
+        let identity = if is_alert { name } else { &details.id };
         let row = rows
             .entry((is_alert, identity, incident.severity))
             .or_insert_with(|| Row {
                 name,
-                kind: &facts.kind,
+                kind: &details.kind,
                 severity: incident.severity,
                 incidents: 0,
                 acknowledged: 0,

@@ -29,11 +29,11 @@ fn lines(incident: &v1::Incident, led_to: Option<&v1::IncidentContext>) -> Vec<S
     lines.extend(format::wrapped("  ", &reason));
     lines.extend(annotations(incident));
     lines.extend(dependencies::incident_lines(incident));
-    if let Some(v1::incident::Subject::System(facts)) = &incident.subject {
-        if facts.summary != reason {
-            lines.extend(format::wrapped("  ", &facts.summary));
+    if let Some(v1::incident::Subject::System(details)) = &incident.subject {
+        if details.summary != reason {
+            lines.extend(format::wrapped("  ", &details.summary));
         }
-        lines.extend(facts.affected.iter().map(|name| format!("    {name}")));
+        lines.extend(details.affected.iter().map(|name| format!("    {name}")));
     }
     lines.extend(failures::lines(incident));
     if let Some(led_to) = led_to {

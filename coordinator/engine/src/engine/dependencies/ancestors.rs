@@ -73,8 +73,8 @@ impl Ancestors {
     pub(crate) fn load<'a>(incidents: impl Iterator<Item = &'a Incident>) -> Self {
         let ancestors = Self::default();
         for incident in incidents.filter(|it| it.is_open()) {
-            if let Subject::Monitor(facts) = &incident.subject {
-                ancestors.publish(facts.id, Some(incident.id), Verified::default());
+            if let Subject::Monitor(details) = &incident.subject {
+                ancestors.publish(details.id, Some(incident.id), Verified::default());
             }
         }
         ancestors

@@ -54,15 +54,15 @@ impl Evaluation {
         incident: &mut Incident,
         now: Time,
     ) {
-        let Subject::Monitor(facts) = &incident.subject else {
+        let Subject::Monitor(details) = &incident.subject else {
             return;
         };
         if let Some(record) = self.evaluate(context, incident, now) {
             incident.scheduled.dependencies = record;
         }
-        let project = context.projects.get(facts.project);
+        let project = context.projects.get(details.project);
         let directory = project.directory.read();
-        let count = directory.dependencies().dependent_count(facts.id);
+        let count = directory.dependencies().dependent_count(details.id);
         incident.scheduled.dependencies.dependents = u32::try_from(count).unwrap_or(u32::MAX);
     }
 
@@ -85,11 +85,15 @@ impl Evaluation {
         incident: &Incident,
         now: Time,
     ) -> Option<Dependencies> {
-        let Subject::Monitor(facts) = &incident.subject else {
+        let Subject::Monitor(details) = &incident.subject else {
             return None;
         };
-        let project = context.projects.get(facts.project);
-        let ids = project.directory.read().dependencies().ancestors(facts.id);
+        let project = context.projects.get(details.project);
+        let ids = project
+            .directory
+            .read()
+            .dependencies()
+            .ancestors(details.id);
         let record = &incident.scheduled.dependencies;
         let is_unaffected =
             ids.is_empty() && record.holds.is_empty() && record.confirmation.is_none();
@@ -102,9 +106,9 @@ impl Evaluation {
             .filter_map(|id| self.ancestors.get(id)?.as_ref())
             .map(|(ancestor, incident)| (ancestor, incident.as_deref()));
         let observed = Observed {
-            passed_at: self.passed_at.get(&facts.id).copied().flatten(),
-            verified_at: (!facts.is_heartbeat())
-                .then(|| context.ancestors.get(facts.id).verified.at),
+            passed_at: self.passed_at.get(&details.id).copied().flatten(),
+            verified_at: (!details.is_heartbeat())
+                .then(|| context.ancestors.get(details.id).verified.at),
         };
         let (routing, constants) = (project.routing(), &context.constants);
         let update =
@@ -113,7 +117,7 @@ impl Evaluation {
             context.ancestors.request(id, since);
         }
         if update.recheck {
-            self.rechecks.push(facts.id);
+            self.rechecks.push(details.id);
         }
         if dependencies::affects_held_entries(incident, &update.dependencies) {
             self.changed.push(incident.id);
@@ -140,11 +144,11 @@ impl Evaluation {
             .dependencies()
             .ancestors(monitor.id);
         self.read_ancestors(context, &project, &ids, now);
-        let (routing, case) = (project.routing(), audience::case(&monitor.spec));
+        let (routing, input) = (project.routing(), audience::input(&monitor.spec));
         let expected = |id: &MonitorId| {
             let (ancestor, incident) = self.ancestors.get(id)?.as_ref()?;
             let (outage, incident) = ancestor.outage.clone().zip(incident.as_deref())?;
-            coverage::expected(outage, incident, case, times, &routing, now)
+            coverage::expected(outage, incident, input, times, &routing, now)
         };
         let outages: Vec<Outage> = ids.iter().filter_map(expected).collect();
         audience::is_covered(&monitor.spec, &outages, &routing)

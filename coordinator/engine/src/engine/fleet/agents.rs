@@ -85,7 +85,7 @@ impl ProjectFleet<'_> {
     /// agent abandoned while it was queued.
     pub(crate) async fn connect(
         &mut self,
-        arrival: ConnectingAgent,
+        connecting: ConnectingAgent,
         peer: Option<IpAddr>,
         sender: mpsc::Sender<ToAgent>,
     ) -> Result<Snapshot, Failure> {
@@ -93,12 +93,12 @@ impl ProjectFleet<'_> {
             return Err(CommandError::Unavailable("the agent has disconnected".to_owned()).into());
         }
         let now = self.context.clock.now();
-        let agent = arrival.agent();
+        let agent = connecting.agent();
         let revoked = {
             let directory = self.directory.read();
-            let token = directory.agent_token_by_id(arrival.token);
+            let token = directory.agent_token_by_id(connecting.token);
             token.is_none_or(|t| t.revoked_at.is_some())
-                || !directory.regions().contains_key(&arrival.region)
+                || !directory.regions().contains_key(&connecting.region)
         };
         if revoked {
             return Err(CommandError::Rejected {
@@ -114,19 +114,19 @@ impl ProjectFleet<'_> {
             .is_some_and(|f| f.record.revoked_at.is_some())
         {
             return Err(CommandError::Rejected {
-                message: format!("agent {} was revoked", arrival.name),
+                message: format!("agent {} was revoked", connecting.name),
                 hint: "start it with a different name or a new token".to_owned(),
             }
             .into());
         }
         if former.is_none() {
-            self.check_quotas(&[Change::PutAgent(self.record(&arrival, None, now))])?;
+            self.check_quotas(&[Change::PutAgent(self.record(&connecting, None, now))])?;
             self.remove_surplus().await?;
         }
-        self.assignments.connect(agent, &arrival.region, now);
+        self.assignments.connect(agent, &connecting.region, now);
         let capabilities_changed = self
             .assignments
-            .set_capabilities(agent, &arrival.capabilities);
+            .set_capabilities(agent, &connecting.capabilities);
         // Without its monitors in the first snapshot, an agent would stop checking them.
         let needs_share = former
             .as_ref()
@@ -137,11 +137,11 @@ impl ProjectFleet<'_> {
                 && self
                     .assignments
                     .outdated_regions(now)
-                    .contains(&arrival.region)
+                    .contains(&connecting.region)
         {
-            reassigned = self.reassign_region(&arrival.region, now);
+            reassigned = self.reassign_region(&connecting.region, now);
         }
-        let record = self.record(&arrival, former.as_ref(), now);
+        let record = self.record(&connecting, former.as_ref(), now);
         if former.is_none() || !reassigned.changes.is_empty() {
             let mut changes = vec![Change::PutAgent(record.clone())];
             changes.extend(reassigned.changes.iter().cloned());
@@ -149,36 +149,36 @@ impl ProjectFleet<'_> {
         } else {
             self.fleet.unsaved_agents.insert((self.project.id, agent));
         }
-        self.register_session(&arrival, peer, record, sender, now);
+        self.register_session(&connecting, peer, record, sender, now);
         // The snapshot below already includes this agent's changes, so its delta would not apply.
         reassigned.deltas.retain(|(to, _)| *to != agent);
         // Announce the unassigned agents first, because the new agent replaces them.
         self.announce(reassigned).await;
         self.publish_agent_status(agent, AgentStatus::Connected)
             .await;
-        self.update_presence(&arrival.region, now).await?;
+        self.update_presence(&connecting.region, now).await?;
         let peer = peer.map(tracing::field::display);
-        tracing::info!(%agent, name = %arrival.name, region = %arrival.region, peer, "agent connected");
+        tracing::info!(%agent, name = %connecting.name, region = %connecting.region, peer, "agent connected");
         Ok(self.assignments.snapshot(agent))
     }
 
     fn record(
         &self,
-        arrival: &ConnectingAgent,
+        connecting: &ConnectingAgent,
         former: Option<&AgentView>,
         now: Time,
     ) -> AgentRecord {
         AgentRecord {
             project: self.project.id,
-            id: arrival.agent(),
-            name: arrival.name.clone(),
-            region: arrival.region.clone(),
-            token: arrival.token,
+            id: connecting.agent(),
+            name: connecting.name.clone(),
+            region: connecting.region.clone(),
+            token: connecting.token,
             first_seen: former.map_or(now, |f| f.record.first_seen),
             last_seen: now,
-            build: arrival.build.clone(),
-            capabilities: arrival.capabilities.clone(),
-            revision: self.assignments.revision_of(arrival.agent()),
+            build: connecting.build.clone(),
+            capabilities: connecting.capabilities.clone(),
+            revision: self.assignments.revision_of(connecting.agent()),
             lost_at: None,
             revoked_at: None,
         }
@@ -186,17 +186,17 @@ impl ProjectFleet<'_> {
 
     fn register_session(
         &self,
-        arrival: &ConnectingAgent,
+        connecting: &ConnectingAgent,
         peer: Option<IpAddr>,
         record: AgentRecord,
         sender: mpsc::Sender<ToAgent>,
         now: Time,
     ) {
-        let (agent, session) = (record.id, arrival.session);
+        let (agent, session) = (record.id, connecting.session);
         let revision = self.assignments.revision_of(agent);
         self.context
             .dispatch
-            .register(agent, session, arrival.boot, peer, revision, sender);
+            .register(agent, session, connecting.boot, peer, revision, sender);
         let mut view = AgentView::lost(record, now);
         view.session = Some(session);
         view.monitors = self.assignments.count(agent);
@@ -208,7 +208,7 @@ impl ProjectFleet<'_> {
             view.clock = former.clock;
             view.clock.reconnected();
         }
-        view.takeovers.connected(arrival.boot, had_session, now);
+        view.takeovers.connected(connecting.boot, had_session, now);
         directory.agents_mut().insert(agent, view);
     }
 

@@ -261,10 +261,10 @@ fn open_region_incidents(project: &ProjectState, code: ReasonCode) -> ByRegion {
     let all = project.incidents.all().into_iter();
     all.filter(|incident| incident.is_open() && incident.reason.code == code)
         .filter_map(|incident| {
-            let Subject::System(facts) = &incident.subject else {
+            let Subject::System(details) = &incident.subject else {
                 return None;
             };
-            Some((Region::parse(&facts.resource).ok()?, incident))
+            Some((Region::parse(&details.resource).ok()?, incident))
         })
         .collect()
 }

@@ -330,8 +330,8 @@ impl ProjectFleet<'_> {
 fn latest_by_monitor(incidents: Vec<Arc<Incident>>) -> HashMap<MonitorId, Arc<Incident>> {
     let mut latest = HashMap::new();
     for incident in incidents {
-        if let Subject::Monitor(facts) = &incident.subject {
-            latest.entry(facts.id).or_insert(incident);
+        if let Subject::Monitor(details) = &incident.subject {
+            latest.entry(details.id).or_insert(incident);
         }
     }
     latest

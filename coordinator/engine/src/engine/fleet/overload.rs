@@ -13,7 +13,7 @@ impl ProjectFleet<'_> {
     pub(super) async fn review_overload(&mut self, now: Time) -> Result<(), Failure> {
         let key = system::project_key(self.project.id, ReasonCode::AgentOverload, overload::ABOUT);
         let open = self.system.get(&key).and_then(|log| log.open.as_ref());
-        let is_listed = |agent: &AgentView| matches!(open.map(|it| &it.subject), Some(Subject::System(facts)) if facts.affected.contains(&agent.record.name.to_string()));
+        let is_listed = |agent: &AgentView| matches!(open.map(|it| &it.subject), Some(Subject::System(details)) if details.affected.contains(&agent.record.name.to_string()));
         let (mut overloaded, mut is_uncertain) = (Vec::new(), false);
         for agent in self.directory.read().agents().values() {
             // An agent needs time to report its overload again after a restart.

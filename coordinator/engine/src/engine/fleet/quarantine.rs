@@ -50,8 +50,8 @@ pub(super) enum Reported {
 impl Reported {
     pub(super) fn of(incident: &Incident) -> Self {
         match &incident.subject {
-            Subject::System(facts) if !incident.affected_regions.is_empty() => {
-                Self::Quarantined(facts.affected.iter().cloned().collect())
+            Subject::System(details) if !incident.affected_regions.is_empty() => {
+                Self::Quarantined(details.affected.iter().cloned().collect())
             }
             Subject::System(_) | Subject::Monitor(_) => Self::Blind,
         }

@@ -309,11 +309,11 @@ fn has_no_project(key: &str) -> bool {
 
 /// Whether a system incident lists everything that a cause affects.
 fn lists_all_affected(incident: &Incident, cause: &Cause) -> bool {
-    let Subject::System(facts) = &incident.subject else {
+    let Subject::System(details) = &incident.subject else {
         return false;
     };
     let mut listed = cause.affected.iter().take(AFFECTED_MAX);
-    listed.all(|name| facts.affected.contains(name))
+    listed.all(|name| details.affected.contains(name))
 }
 
 fn was_resolved_manually(incident: &Incident, code: ReasonCode) -> bool {

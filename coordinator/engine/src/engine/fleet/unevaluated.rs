@@ -359,11 +359,11 @@ impl ProjectFleet<'_> {
         });
         let remaining = groups.remaining(found, |id| views.get(&id), now);
         for incident in self.project.incidents.open() {
-            let (Subject::System(facts), true) = (&incident.subject, groups::is_group(&incident))
+            let (Subject::System(details), true) = (&incident.subject, groups::is_group(&incident))
             else {
                 continue;
             };
-            let key = project_key(self.project.id, incident.reason.code, &facts.resource);
+            let key = project_key(self.project.id, incident.reason.code, &details.resource);
             let Some(monitors) = remaining.get(&incident.id) else {
                 self.close_with_note(&key, RESOLUTION_NOTE, now).await?;
                 continue;
@@ -375,7 +375,7 @@ impl ProjectFleet<'_> {
                 .affected;
             names.truncate(AFFECTED_MAX);
             let open = self.system.get_mut(&key).and_then(|log| log.open.as_mut());
-            if let Some(open) = open.filter(|_| names != facts.affected) {
+            if let Some(open) = open.filter(|_| names != details.affected) {
                 let revised = outages::relist(open, names);
                 self.save_revised(revised).await?;
             }

@@ -204,6 +204,6 @@ fleet_commands! {
     ///
     /// # Errors
     /// The agent's token has since been revoked, or the engine is stopping.
-    pub fn connect(arrival: ConnectingAgent, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>) -> Snapshot
-        = connect(arrival, peer, sender);
+    pub fn connect(connecting: ConnectingAgent, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>) -> Snapshot
+        = connect(connecting, peer, sender);
 }

@@ -407,7 +407,7 @@ fn state_of(
 
 fn name(incident: &Incident) -> &str {
     match &incident.subject {
-        Subject::Monitor(facts) => &facts.name,
-        Subject::System(facts) => &facts.resource,
+        Subject::Monitor(details) => &details.name,
+        Subject::System(details) => &details.resource,
     }
 }

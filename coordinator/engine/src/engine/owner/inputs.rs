@@ -205,7 +205,7 @@ impl Owner {
         self.unpublished.push((project.id, id));
         project.statuses.remove(id);
         project.readings.remove(id);
-        project.remarks.remove(id);
+        project.status_notes.remove(id);
         let durable = removed.state.durable();
         let state = KeptState::of_monitor(&durable);
         out.changes.push(Change::PutDurable(id, Box::new(durable)));

@@ -61,8 +61,8 @@ impl FailingChannels {
 /// The name of the channel that an incident reports as failing.
 pub(crate) fn failing_name(incident: &Incident) -> Option<&str> {
     match &incident.subject {
-        Subject::System(facts) if incident.reason.code == ReasonCode::ChannelFailing => {
-            Some(&facts.resource)
+        Subject::System(details) if incident.reason.code == ReasonCode::ChannelFailing => {
+            Some(&details.resource)
         }
         Subject::System(_) | Subject::Monitor(_) => None,
     }

@@ -538,8 +538,8 @@ async fn incidents_can_be_filtered_by_monitor_time_and_labels(fixture: &mut Fixt
         incident.started_at = at(n * 10);
         incident.decided_at = at(n * 10 + 1);
         incident.ended_at = Some(at(if n == 1 { 99 } else { n * 10 + 5 }));
-        if let Subject::Monitor(facts) = &mut incident.subject {
-            facts.labels.insert("n".to_owned(), n.to_string());
+        if let Subject::Monitor(details) = &mut incident.subject {
+            details.labels.insert("n".to_owned(), n.to_string());
         }
         incident
     };
@@ -610,8 +610,8 @@ async fn each_project_reads_only_its_own_records(fixture: &mut Fixture) {
     };
     let incident = |n| {
         let mut incident = samples::incident(n, 10);
-        if let Subject::Monitor(facts) = &mut incident.subject {
-            facts.project = project(n);
+        if let Subject::Monitor(details) = &mut incident.subject {
+            details.project = project(n);
         }
         incident
     };

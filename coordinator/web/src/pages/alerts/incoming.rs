@@ -78,7 +78,7 @@ pub(crate) async fn replace_url(ctx: Editor, values: FormValues) -> PageResult {
 
 fn recipients(ctx: &Viewer) -> BTreeSet<String> {
     let labels = BTreeMap::from([(LABEL.0.to_owned(), LABEL.1.to_owned())]);
-    let case = MatchInput {
+    let input = MatchInput {
         severity: Severity::Critical,
         scope: Scope::Global,
         subject: MatchSubject::Monitor {
@@ -88,7 +88,7 @@ fn recipients(ctx: &Viewer) -> BTreeSet<String> {
         warning: None,
     };
     let routing = ctx.routing();
-    let selections = select_channels(&case, &[], &routing).into_iter();
+    let selections = select_channels(&input, &[], &routing).into_iter();
     let notified = selections.filter(|(_, rule)| includes_event(rule.events(), event::OPENED));
     let channels = notified.filter_map(|(id, _)| routing.channels.get(&id));
     channels

@@ -44,8 +44,8 @@ pub(crate) async fn silence_for_an_hour(ctx: &Editor, matchers: SilenceMatch) ->
 
 /// Whether the incident's notifications are held on every channel.
 pub(crate) fn is_silenced(incident: &Incident, routing: &Routing, now: Time) -> bool {
-    let case = MatchInput::of(incident);
-    let active = matching::silences(&case, routing, now);
+    let input = MatchInput::of(incident);
+    let active = matching::silences(&input, routing, now);
     let active: Vec<_> = active.map(|it| it.silence).collect();
     silence::cover_all_channels(&active, routing)
 }

@@ -35,9 +35,9 @@ impl ContextView {
         let changes = context.changes.iter();
         let changes = changes.map(|it| it.summary(|region| directory.display_name(region)));
         let name = match &incident.subject {
-            Subject::Monitor(facts) => directory
-                .watched_name(facts.id)
-                .map_or(facts.id.to_string(), |it| it.to_string()),
+            Subject::Monitor(details) => directory
+                .watched_name(details.id)
+                .map_or(details.id.to_string(), |it| it.to_string()),
             Subject::System(_) => String::new(),
         };
         Some(Self {

@@ -23,7 +23,9 @@ pub(crate) fn outages_without_quorum(ctx: &Viewer) -> HashSet<String> {
         .iter()
         .filter(|it| !it.is_incoming())
         .filter_map(|it| match &it.subject {
-            Subject::Monitor(facts) => it.reports_outage(now).then(|| slice::from_ref(&facts.name)),
+            Subject::Monitor(details) => it
+                .reports_outage(now)
+                .then(|| slice::from_ref(&details.name)),
             Subject::System(_) => monitors_of(it),
         });
     monitors.flatten().cloned().collect()
@@ -44,14 +46,14 @@ impl SystemIncidents {
     pub(crate) fn open(ctx: &Viewer) -> Self {
         let open = ctx.incidents(true);
         let system = open.iter().filter_map(|incident| {
-            let Subject::System(facts) = &incident.subject else {
+            let Subject::System(details) = &incident.subject else {
                 return None;
             };
             let is_channel = incident.reason.code == ReasonCode::ChannelFailing;
             Some(SystemIncident {
                 id: incident.id,
-                summary: facts.summary.replace('`', ""),
-                channel: is_channel.then(|| facts.resource.clone()),
+                summary: details.summary.replace('`', ""),
+                channel: is_channel.then(|| details.resource.clone()),
             })
         });
         Self(system.collect())

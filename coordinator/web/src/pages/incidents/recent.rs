@@ -56,7 +56,7 @@ impl RecentIncidents {
 fn names<'a>(subjects: impl Iterator<Item = &'a Subject>) -> String {
     let mut seen = HashSet::new();
     let name = |subject: &'a Subject| match subject {
-        Subject::Monitor(facts) => seen.insert(facts.id).then_some(facts.name.as_str()),
+        Subject::Monitor(details) => seen.insert(details.id).then_some(details.name.as_str()),
         Subject::System(_) => None,
     };
     abbreviated_to(subjects.filter_map(name), NAMES_MAX)

@@ -27,8 +27,8 @@ pub(crate) struct IncidentRow {
 impl IncidentRow {
     pub(crate) fn of(incident: &Incident, directory: &Resources) -> Self {
         let (name, why) = match &incident.subject {
-            Subject::Monitor(facts) => (Some(facts.name.clone()), why(incident, directory)),
-            Subject::System(facts) => (None, facts.summary.clone()),
+            Subject::Monitor(details) => (Some(details.name.clone()), why(incident, directory)),
+            Subject::System(details) => (None, details.summary.clone()),
         };
         let scope = (incident.scope == Scope::Regional).then(|| scope_text(incident));
         let severity = Some(incident.severity).filter(|it| *it != Severity::Critical);

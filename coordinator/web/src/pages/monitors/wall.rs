@@ -167,13 +167,13 @@ fn entries<'a>(
     outages: &HashSet<String>,
 ) -> Vec<Entry<'a>> {
     let group = |labels: &'a BTreeMap<String, String>| label(labels, query.group.as_ref()?);
-    let (statuses, remarks) = (ctx.statuses().read(), ctx.remarks().read());
+    let (statuses, status_notes) = (ctx.statuses().read(), ctx.status_notes().read());
     let monitors = resources
         .monitors()
-        .filter(|it| query.matches(it, remarks.get(&it.id)));
+        .filter(|it| query.matches(it, status_notes.get(&it.id)));
     let monitors = monitors.filter_map(|monitor| {
         let summary = *statuses.get(&monitor.id)?;
-        let summary = remarks
+        let summary = status_notes
             .get(&monitor.id)
             .map_or(summary, |it| it.apply_to(summary));
         let (name, state) = (monitor.spec.name.as_str(), MONITOR_STATES[rank(&summary)]);
@@ -189,7 +189,7 @@ fn entries<'a>(
         })
     });
     let mut entries: Vec<Entry> = monitors.collect();
-    drop((statuses, remarks));
+    drop((statuses, status_notes));
 
     let statuses = ctx.heartbeat_statuses().read();
     let heartbeats = resources

@@ -17,7 +17,7 @@ use crate::operations::backups::restore;
 /// Requests a page from a coordinator with the cookie of a visitor of another one.
 fn status_at(up: &Up, visitor: &Visitor, path: &str) -> u16 {
     let cookie = visitor.cookie_header();
-    let response = background::ask(Method::GET, &up.url(path), &[("cookie", &cookie)]);
+    let response = background::request(Method::GET, &up.url(path), &[("cookie", &cookie)]);
     response.unwrap().status
 }
 

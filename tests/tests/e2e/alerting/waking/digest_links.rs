@@ -23,7 +23,7 @@ fn digest_link(services: &Services) -> String {
 }
 
 fn status(method: Method, link: &str) -> u16 {
-    ask(method, link, &[]).unwrap().status
+    request(method, link, &[]).unwrap().status
 }
 
 #[test]

@@ -98,7 +98,7 @@ fn access_is_decided_before_the_body_is_read() {
     viewer.get("/regions").data(200);
     let bearer = format!("Bearer {}", admin.token());
     let headers = [("authorization", bearer.as_str())];
-    let metrics = background::ask(http::Method::GET, &up.url("/metrics"), &headers).unwrap();
+    let metrics = background::request(http::Method::GET, &up.url("/metrics"), &headers).unwrap();
     assert!(
         metrics
             .body

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::json;
 use vigilmon_tests::command_line::{self, ok};
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::proxies::Proxy;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::Options;
@@ -435,7 +435,7 @@ fn no_list_is_downloaded_for_a_monitors_own_trust_or_proxy_or_from_a_denied_addr
     let fixture = Fixture::start_with(|options, _| pki.trusted_by(options));
     // The built-in agents may reach all loopback addresses.
     let token = command_line::json(&fixture.cli, "agent token add --region strict");
-    let _strict = Plan::new(programs::vigilmon("vigilmon-agent"))
+    let _strict = ProcessBuilder::new(programs::vigilmon("vigilmon-agent"))
         .args(["--coordinator", &format!("https://{}", fixture.up.grpc())])
         .args([
             "--region",

@@ -15,7 +15,7 @@ use vigilmon_tests::health::HealthServer;
 use vigilmon_tests::mail::{MailServer, Protection};
 use vigilmon_tests::network::Network;
 use vigilmon_tests::nginx::Nginx;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::sshd::Sshd;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
@@ -371,7 +371,7 @@ fn imported_ping_monitors_agree_with_the_exporter() {
         ("impatient", "10.77.0.99".to_owned(), DOWN),
     ];
     assert_agreement(&machine.cli(), modules, &cases, |module, target| {
-        let curl = Plan::system("curl").args(["-s", &exporter.probe_url(module, target)]);
+        let curl = ProcessBuilder::system("curl").args(["-s", &exporter.probe_url(module, target)]);
         let output = curl.within(&within).command().output().unwrap();
         String::from_utf8(output.stdout).unwrap()
     });

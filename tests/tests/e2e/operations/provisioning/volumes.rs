@@ -10,7 +10,7 @@ use std::path::Path;
 
 use rustix::process::getuid;
 use tempfile::TempDir;
-use vigilmon_tests::process::Plan;
+use vigilmon_tests::process::ProcessBuilder;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{programs, wait};
 
@@ -132,7 +132,9 @@ fn a_shared_volume_keeps_its_contents_private_and_survives_a_remount() {
     }
 
     // The kubelet does this to a volume with `fsGroup` whenever it mounts it.
-    let chmod = Plan::new("chmod").args(["-R", "g+rwX"]).args([&data]);
+    let chmod = ProcessBuilder::new("chmod")
+        .args(["-R", "g+rwX"])
+        .args([&data]);
     assert!(chmod.command().status().unwrap().success());
     up.start_again(&options);
     assert_eq!(regions(&up.cli()), ["local"]);
@@ -160,9 +162,9 @@ fn an_unwritable_volume_is_one_error_with_the_cause_the_uid_and_the_fix() {
             ("vigilmon-coordinator", "init --out".to_owned()),
             ("vigilmon", format!("up {ports} --data")),
         ] {
-            let plan = Plan::new(programs::vigilmon(program)).within(&prefix);
-            let plan = plan.args(arguments.split(' ')).args([&path]);
-            let output = plan.directory(volume.path()).command().output().unwrap();
+            let builder = ProcessBuilder::new(programs::vigilmon(program)).within(&prefix);
+            let builder = builder.args(arguments.split(' ')).args([&path]);
+            let output = builder.directory(volume.path()).command().output().unwrap();
             let error = text(&output.stderr);
             assert_eq!(output.status.code(), Some(1), "{arguments}: {error}");
             assert_eq!(error.lines().count(), 1, "{arguments}: {error}");

@@ -52,7 +52,7 @@ async fn connect(fixture: &Fixture, token: TokenId, n: u8) -> Agent {
     connect_now(fixture, token, n).await
 }
 
-fn arrival(token: TokenId, n: u8) -> ConnectingAgent {
+fn connecting(token: TokenId, n: u8) -> ConnectingAgent {
     ConnectingAgent {
         token,
         name: Name::parse(&format!("pod-{n}")).unwrap(),
@@ -65,10 +65,14 @@ fn arrival(token: TokenId, n: u8) -> ConnectingAgent {
 }
 
 async fn connect_now(fixture: &Fixture, token: TokenId, n: u8) -> Agent {
-    let arrival = arrival(token, n);
-    let id = arrival.agent();
+    let connecting = connecting(token, n);
+    let id = connecting.agent();
     let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
-    let snapshot = fixture.engine.connect(arrival, None, sender).await.unwrap();
+    let snapshot = fixture
+        .engine
+        .connect(connecting, None, sender)
+        .await
+        .unwrap();
     Agent {
         id,
         assigned: snapshot.monitors.len(),
@@ -349,7 +353,13 @@ async fn a_tick_runs_although_the_mailbox_never_empties() {
 #[tokio::test]
 async fn an_abandoned_attempt_registers_no_agent() {
     let fixture = Fixture::start().await;
-    let (arrival, (sender, _)) = (arrival(token(&fixture).await, 0), mpsc::channel(1));
-    assert!(fixture.engine.connect(arrival, None, sender).await.is_err());
+    let (connecting, (sender, _)) = (connecting(token(&fixture).await, 0), mpsc::channel(1));
+    assert!(
+        fixture
+            .engine
+            .connect(connecting, None, sender)
+            .await
+            .is_err()
+    );
     assert!(names(&fixture).is_empty());
 }

@@ -76,7 +76,7 @@ impl World {
     }
 
     async fn connect(&mut self, project: &'static str, name: &'static str, token: TokenId) {
-        let arrival = ConnectingAgent {
+        let connecting = ConnectingAgent {
             token,
             name: Name::parse("probe").unwrap(),
             region: region(name),
@@ -85,9 +85,9 @@ impl World {
             capabilities: CAPABILITIES.iter().map(ToString::to_string).collect(),
             session: SESSION,
         };
-        let (id, (sender, inbox)) = (arrival.agent(), mpsc::channel(SESSION_QUEUE));
+        let (id, (sender, inbox)) = (connecting.agent(), mpsc::channel(SESSION_QUEUE));
         let engine = self.project(project);
-        engine.connect(arrival, None, sender).await.unwrap();
+        engine.connect(connecting, None, sender).await.unwrap();
         let agent = Agent {
             project,
             token,

@@ -250,8 +250,8 @@ fn outage_candidates(
 /// Replaces the monitors that an incident lists and returns a copy. The summary is kept, so that the
 /// resolution has the same title as the first notification.
 pub(super) fn relist(incident: &mut Incident, monitors: Vec<String>) -> Incident {
-    if let Subject::System(facts) = &mut incident.subject {
-        facts.affected = monitors;
+    if let Subject::System(details) = &mut incident.subject {
+        details.affected = monitors;
     }
     incident.clone()
 }

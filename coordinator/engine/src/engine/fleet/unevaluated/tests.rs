@@ -47,7 +47,7 @@ fn draft(name: &str) -> MonitorDraft {
     }
 }
 
-fn arrival(token: TokenId) -> ConnectingAgent {
+fn connecting(token: TokenId) -> ConnectingAgent {
     ConnectingAgent {
         token,
         name: Name::parse("a-1").unwrap(),
@@ -83,10 +83,14 @@ impl World {
     }
 
     async fn connect(fixture: Fixture, token: TokenId) -> Self {
-        let arrival = arrival(token);
-        let agent = arrival.agent();
+        let connecting = connecting(token);
+        let agent = connecting.agent();
         let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
-        fixture.engine.connect(arrival, None, sender).await.unwrap();
+        fixture
+            .engine
+            .connect(connecting, None, sender)
+            .await
+            .unwrap();
         Self {
             fixture,
             token,
@@ -171,13 +175,13 @@ impl World {
     async fn add_agent(&self, name: &str) -> (AgentId, mpsc::Receiver<ToAgent>) {
         let engine = &self.fixture.engine;
         let token = engine.create_agent_token(by(), region(name), String::new(), None);
-        let arrival = ConnectingAgent {
+        let connecting = ConnectingAgent {
             name: Name::parse(&format!("{name}-1")).unwrap(),
             region: region(name),
-            ..arrival(token.await.unwrap().0.id)
+            ..connecting(token.await.unwrap().0.id)
         };
-        let (agent, (sender, inbox)) = (arrival.agent(), mpsc::channel(SESSION_QUEUE));
-        engine.connect(arrival, None, sender).await.unwrap();
+        let (agent, (sender, inbox)) = (connecting.agent(), mpsc::channel(SESSION_QUEUE));
+        engine.connect(connecting, None, sender).await.unwrap();
         (agent, inbox)
     }
 

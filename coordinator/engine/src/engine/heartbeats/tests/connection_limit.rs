@@ -8,7 +8,7 @@ use crate::engine::testkit::{Fixture, every, secs};
 
 fn affected(incident: &Incident) -> Vec<String> {
     match &incident.subject {
-        Subject::System(facts) => facts.affected.clone(),
+        Subject::System(details) => details.affected.clone(),
         Subject::Monitor(_) => panic!("expected a system incident"),
     }
 }

@@ -17,7 +17,7 @@ fn open_downtime_incident(fixture: &Fixture) -> Option<Arc<Incident>> {
 
 fn affected(incident: &Incident) -> Vec<String> {
     match &incident.subject {
-        Subject::System(facts) => facts.affected.clone(),
+        Subject::System(details) => details.affected.clone(),
         Subject::Monitor(_) => panic!("expected a system incident"),
     }
 }

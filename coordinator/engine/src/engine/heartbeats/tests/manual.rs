@@ -92,14 +92,14 @@ async fn a_rename_keeps_everything_but_the_name() {
         .await;
     assert_matches!(stale.unwrap_err(), CommandError::Conflict { .. });
     fixture.pass(secs(32)).await;
-    let Subject::Monitor(facts) = &fixture.only_incident().subject else {
+    let Subject::Monitor(details) = &fixture.only_incident().subject else {
         panic!("expected a heartbeat incident")
     };
     assert_eq!(
-        (facts.name.as_str(), facts.kind.as_str()),
+        (details.name.as_str(), details.kind.as_str()),
         ("weekly", "heartbeat")
     );
-    assert_eq!(facts.id, job);
+    assert_eq!(details.id, job);
     fixture.stop().await;
 }
 

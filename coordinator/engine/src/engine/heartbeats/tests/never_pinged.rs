@@ -16,7 +16,7 @@ async fn listed_after(fixture: &mut Option<Fixture>, hours: u64) -> Vec<String> 
     open.retain(|it| it.reason.code.as_str() == "never_pinged");
     assert!(open.len() <= 1 && open.iter().all(|it| it.severity == Severity::Warning));
     match open.first().map(|it| &it.subject) {
-        Some(Subject::System(facts)) => facts.affected.clone(),
+        Some(Subject::System(details)) => details.affected.clone(),
         Some(Subject::Monitor(_)) | None => Vec::new(),
     }
 }

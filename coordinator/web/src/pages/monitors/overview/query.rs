@@ -209,7 +209,11 @@ impl OverviewQuery {
     }
 
     /// Whether a monitor passes all filters other than the status.
-    pub(crate) fn matches(&self, monitor: &CompactMonitor, remarks: Option<&StatusNotes>) -> bool {
+    pub(crate) fn matches(
+        &self,
+        monitor: &CompactMonitor,
+        status_notes: Option<&StatusNotes>,
+    ) -> bool {
         let spec = &monitor.spec;
         let is_kind = |kind: &str| spec.kind.as_str() == kind;
         let has_region = |id: &str| spec.regions.iter().any(|region| region.as_str() == id);
@@ -219,7 +223,7 @@ impl OverviewQuery {
             && self.words.iter().all(|word| {
                 matches_word(word, spec.name.as_str(), &spec.labels)
                     || contains_folded(&spec.kind.target(), word)
-                    || remarks.is_some_and(|it| contains_folded(&it.notes, word))
+                    || status_notes.is_some_and(|it| contains_folded(&it.notes, word))
             })
     }
 

@@ -198,8 +198,8 @@ fn rows(
             failing: failing_since(view).is_some(),
             muted_since: None,
         };
-        if let Some(remarks) = ctx.remarks().read().get(&id) {
-            summary = remarks.apply_to(summary);
+        if let Some(status_notes) = ctx.status_notes().read().get(&id) {
+            summary = status_notes.apply_to(summary);
         }
         let row = Row {
             id,

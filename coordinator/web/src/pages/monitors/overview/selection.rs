@@ -77,14 +77,14 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
     let mut entries = Vec::with_capacity(catalog.monitors.len());
     let statuses = catalog.statuses(ctx.statuses());
     // A copy, so that a search does not block the shard owners.
-    let remarks = ctx.remarks().read().clone();
+    let status_notes = ctx.status_notes().read().clone();
     for (position, (listed, status)) in catalog.monitors.iter().zip(statuses).enumerate() {
         entries.extend(status.map(|summary| {
             Entry {
                 listed,
                 position,
                 nested: None,
-                summary: remarks
+                summary: status_notes
                     .get(&listed.id)
                     .map_or(summary, |it| it.apply_to(summary)),
                 value: None,
@@ -93,7 +93,9 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
     }
     let unfiltered_count = entries.len();
     if query.is_filtered() {
-        entries.retain(|entry| query.matches(&entry.listed.monitor, remarks.get(&entry.listed.id)));
+        entries.retain(|entry| {
+            query.matches(&entry.listed.monitor, status_notes.get(&entry.listed.id))
+        });
     }
     let mut counts = Counts::default();
     let (reported, mut outages) = (outages_without_quorum(ctx), HashSet::new());

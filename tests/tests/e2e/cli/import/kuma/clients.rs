@@ -2,7 +2,7 @@
 
 use http::Method;
 use serde_json::{Value, json};
-use vigilmon_tests::background::{Answer, ask};
+use vigilmon_tests::background::{Response, request};
 use vigilmon_tests::command_line::words;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -47,8 +47,8 @@ fn run(up: &Up, line: &str) {
 }
 
 #[track_caller]
-fn get(up: &Up, headers: &[Header], path: &str, status: u16) -> Answer {
-    let response = ask(Method::GET, &up.url(path), headers).unwrap();
+fn get(up: &Up, headers: &[Header], path: &str, status: u16) -> Response {
+    let response = request(Method::GET, &up.url(path), headers).unwrap();
     assert_eq!(response.status, status, "{headers:?} {path}");
     response
 }
@@ -204,7 +204,10 @@ fn kuma_paths_follow_the_hosts_and_the_password_of_their_page() {
                 (Method::OPTIONS, 204),
                 (Method::POST, 405),
             ] {
-                assert_eq!(ask(method, &up.url(&path), &[host]).unwrap().status, status);
+                assert_eq!(
+                    request(method, &up.url(&path), &[host]).unwrap().status,
+                    status
+                );
             }
         }
         get(&up, &[("host", "vigilmon:8440")], path, 421);

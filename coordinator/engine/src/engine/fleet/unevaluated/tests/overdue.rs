@@ -21,8 +21,8 @@ pub(super) fn no_resolver(names: &[&str]) -> impl Fn(&str) -> Outcome {
 pub(super) fn reports(world: &World) -> Vec<String> {
     let all = world.fixture.engine.incidents(false).into_iter().rev();
     let describe = |incident: Arc<Incident>| match &incident.subject {
-        Subject::System(facts) if incident.is_open() => facts.affected.join(" "),
-        Subject::System(facts) => format!("({})", facts.affected.join(" ")),
+        Subject::System(details) if incident.is_open() => details.affected.join(" "),
+        Subject::System(details) => format!("({})", details.affected.join(" ")),
         Subject::Monitor(_) => unreachable!(),
     };
     all.filter(|it| groups::is_group(it))

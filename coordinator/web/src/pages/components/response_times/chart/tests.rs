@@ -172,7 +172,7 @@ fn the_scale_uses_round_numbers_with_units() {
 
 /// An incident that started the given number of hours ago.
 fn incident(scope: Scope, affected_regions: &[&Region], hours: u32) -> IncidentLog {
-    let facts = MonitorDetails {
+    let details = MonitorDetails {
         id: MonitorId::from_bytes([1; 16]),
         name: "api".to_owned(),
         kind: "http".to_owned(),
@@ -187,7 +187,7 @@ fn incident(scope: Scope, affected_regions: &[&Region], hours: u32) -> IncidentL
         IncidentId::from_bytes([1; 16]),
         scope,
         Severity::Critical,
-        Subject::Monitor(facts),
+        Subject::Monitor(details),
         Reason::new(ReasonCode::HttpStatus, "503"),
         started,
         started,

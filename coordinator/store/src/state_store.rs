@@ -41,7 +41,7 @@ pub(super) trait Tree: Send {
 }
 
 /// The state store on sled, on PostgreSQL or in memory.
-pub struct DiskState {
+pub struct TreeStateStore {
     owner: Owner<Writer>,
     seal: Arc<dyn Seal>,
     syncs: Arc<AtomicU64>,
@@ -64,7 +64,7 @@ pub(super) struct Writer {
     committed: Arc<AtomicU64>,
 }
 
-impl DiskState {
+impl TreeStateStore {
     /// Opens the store on a tree whose newest commit is `commit`.
     pub(super) fn with_tree(
         tree: Box<dyn Tree>,
@@ -110,7 +110,7 @@ impl DiskState {
 }
 
 #[async_trait]
-impl StateStore for DiskState {
+impl StateStore for TreeStateStore {
     fn encryption(&self) -> Arc<dyn Seal> {
         Arc::clone(&self.seal)
     }

@@ -602,8 +602,8 @@ fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
         HistoryRecord::Incident(i) => {
             let key = key::incident(i.project(), i.decided_at, i.id);
             let mut puts = vec![(Table::Incidents, key, Some(record::encode(&**i)))];
-            if let Subject::Monitor(facts) = &i.subject {
-                let index_key = key::incident_of(facts.id, i.decided_at, i.id);
+            if let Subject::Monitor(details) = &i.subject {
+                let index_key = key::incident_of(details.id, i.decided_at, i.id);
                 puts.push((
                     Table::IncidentsOf,
                     index_key,

@@ -33,7 +33,7 @@ impl StatusNotes {
 impl MonitorState {
     /// Allocates only if there are any, so it can be called after each input.
     #[must_use]
-    pub fn remarks(&self) -> Option<StatusNotes> {
+    pub fn status_notes(&self) -> Option<StatusNotes> {
         let warned_at = self.partial_warnings().map(|(_, open)| open.since).min();
         let mut assigned = self
             .voters
