@@ -2,7 +2,8 @@
 //!
 //! Checks run on the runner's own runtime, because waking another thread costs more CPU time than a
 //! light load saves. When that runtime is saturated, new checks go to worker threads, which are
-//! started then. The runner's thread is thereby free for scheduling and for the session.
+//! started then. The runner's thread is thereby free for scheduling and for the session. Under a CPU
+//! quota, they stay where they are, because the workers would share the quota and spend more of it.
 //!
 //! Workers that are no longer needed stay parked, because shared DNS connections may live on them.
 
@@ -100,11 +101,13 @@ impl Balancer {
             Some(elapsed) if elapsed < PERIOD => return,
             Some(elapsed) => self.busy > elapsed / 2,
             // The pace keeps the backlog short, so checks that wait for it also count.
-            None => {
-                self.threads.workers > 1
-                    && (self.threads.runtime.backlog(now) >= BACKLOG_MAX
-                        || self.pace().lock().allowance(now) == 0)
+            None if self.threads.workers > 1 => {
+                let pace = self.pace().lock();
+                let is_behind =
+                    self.threads.runtime.backlog(now) >= BACKLOG_MAX || pace.allowance(now) == 0;
+                is_behind && !pace.is_throttled()
             }
+            None => false,
         };
         self.period = needs_workers.then_some(now);
         self.busy = Duration::ZERO;

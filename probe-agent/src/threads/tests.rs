@@ -112,6 +112,22 @@ async fn a_late_timer_limits_starts_and_workers_start_once_checks_wait() {
 }
 
 #[tokio::test]
+async fn a_throttled_agent_starts_no_workers() {
+    let mut fixture = Fixture::new(1, 2);
+    let (now, pace) = (fixture.clock.monotonic(), fixture.balancer.pace().clone());
+    for period in 1..=500 {
+        let due = now + Duration::from_millis(100) * period;
+        pace.lock()
+            .record_wakeup(due, due + Duration::from_millis(95));
+        pace.lock().record_cost(Duration::from_millis(5), 1);
+    }
+    pace.lock().record_late_timer(now);
+    pace.lock().record_starts(1000, now);
+    assert_eq!(pace.lock().allowance(now), 0);
+    assert!(!fixture.uses_workers().await);
+}
+
+#[tokio::test]
 async fn an_agent_with_one_cpu_starts_no_workers() {
     let mut fixture = Fixture::new(1, 1);
     fixture.run(100, 60_000);

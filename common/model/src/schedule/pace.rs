@@ -7,13 +7,16 @@
 //! fades, until timers are late again. An agent without late timers is never limited.
 //!
 //! A CPU quota usually throttles the process while it waits for I/O, which no check measures. The spacing
-//! is therefore also at least the time per check for which the scheduler woke up late.
+//! is therefore also at least a share of the time per check for which the scheduler woke up late.
 
 use std::time::Duration;
 
 /// The spacing directly after a late timer, as a multiple of the cost. It lets the run queue drain, and
 /// leaves time for work that is not measured, such as the coordinator's in the same process.
 const INITIAL_FACTOR: u32 = 3;
+/// The spacing as a share of the stall. A throttled process spends much of its quota on waking up, however
+/// few checks it starts. The stall per check thus grows with the spacing, and all of it would keep that growing.
+const STALL_SHARE: f32 = 2.0 / 3.0;
 /// The time in which the spacing halves.
 const HALF_LIFE: Duration = Duration::from_secs(15);
 /// Starts that were not used within this time expire.
@@ -80,6 +83,12 @@ impl Pace {
         }
     }
 
+    /// Whether far more time is lost in stalls than checks use, so that more threads would not help.
+    #[must_use]
+    pub fn is_throttled(&self) -> bool {
+        self.stall > self.cost * 2
+    }
+
     /// The allowance is zero until this time.
     #[must_use]
     pub const fn next_start(&self) -> Duration {
@@ -94,6 +103,7 @@ impl Pace {
         self.late_at.map_or_default(|at| {
             let age = now.saturating_sub(at).div_duration_f32(HALF_LIFE);
             self.stall
+                .mul_f32(STALL_SHARE)
                 .max(self.cost * INITIAL_FACTOR)
                 .div_f32(age.exp2())
         })

@@ -72,7 +72,7 @@ fn unchecked(world: &World) -> Vec<u16> {
 }
 
 #[test]
-fn stalls_between_checks_limit_the_starts_to_the_rate_at_which_checks_finish() {
+fn stalls_between_checks_limit_the_starts_to_half_as_many_again_as_finish() {
     let mut pace = Pace::default();
     // Two checks finish per period, and three schedulers observe its stall.
     for period in 1..=500 {
@@ -83,7 +83,10 @@ fn stalls_between_checks_limit_the_starts_to_the_rate_at_which_checks_finish() {
     }
     assert_eq!(pace.allowance(secs(50)), u32::MAX);
     pace.record_late_timer(secs(50));
-    assert_matches!(rate(&mut pace, secs(50)), 20..=22);
+    assert_matches!(rate(&mut pace, secs(50)), 30..=33);
+    assert!(pace.is_throttled());
+    (0..400).for_each(|_| pace.record_cost(millis(1), 1));
+    assert!(!pace.is_throttled());
 }
 
 #[test]
