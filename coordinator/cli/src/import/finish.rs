@@ -1,4 +1,5 @@
-//! Turns an importer's objects into a configuration that `apply` accepts.
+//! Turns an importer's objects into a configuration that `apply` accepts, once its `unconverted` lines are
+//! resolved.
 
 use std::collections::{BTreeSet, HashSet};
 use std::thread;
@@ -173,6 +174,13 @@ impl Import {
             types.extend(object.type_name);
             reads_bodies |= BODY_ASSERTIONS.iter().any(|key| object.options.has(key));
             has_renamed_checks |= object.kind.is_check() && object.name != object.title;
+        }
+        if self
+            .objects
+            .iter()
+            .any(|it| it.is_imported() && !it.unconverted.is_empty())
+        {
+            self.note("`apply` rejects the output until you resolve its `unconverted:` lines; save it to a file and edit it");
         }
         self.note("history is not imported, so uptime figures start over");
         self.note(

@@ -219,7 +219,10 @@ impl Object {
     /// Records an assertion that has no equivalent, and adds a warning. `apply` rejects the monitor until
     /// the user has decided about it, because the monitor could stay up during an outage.
     pub(crate) fn drop_assertion(&mut self, original: &str, warning: impl Into<String>) {
-        self.unconverted.push(one_line(original));
+        let original = one_line(original);
+        if !self.unconverted.contains(&original) {
+            self.unconverted.push(original);
+        }
         self.warn(warning);
     }
 

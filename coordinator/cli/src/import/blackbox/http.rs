@@ -77,10 +77,13 @@ pub(super) fn monitor(probe: &Probe, settings: &Value) -> Object {
     // After a redirect, the final response can use either scheme.
     let (may_use_tls, may_skip_tls) = (is_https || follows, !is_https || follows);
     if is_true(settings.get("fail_if_not_ssl")) && may_skip_tls {
-        monitor.warn(
-            "`fail_if_not_ssl` is not supported, so a final response over plain HTTP is up; use an \
-             https:// URL with `follow_redirects: 0` to require TLS",
-        );
+        let warning = "`fail_if_not_ssl` is not supported, so a final response over plain HTTP is up; use an \
+             https:// URL with `follow_redirects: 0` to require TLS";
+        // A probe of an http:// URL exists to detect a missing redirect.
+        match is_https {
+            true => monitor.warn(warning),
+            false => monitor.drop_assertion("fail_if_not_ssl: true", warning),
+        }
     }
     if is_true(settings.get("fail_if_ssl")) && may_use_tls {
         monitor.warn("`fail_if_ssl` is not supported, so a final response over HTTPS is up");

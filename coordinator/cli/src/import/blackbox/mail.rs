@@ -100,7 +100,7 @@ impl Protocol {
                 let name = name.as_str();
                 if !self.commands.contains(&name) && !COMMON_COMMANDS.contains(&name) {
                     // The command is not quoted, because it can be a password.
-                    monitor.warn(format!(
+                    monitor.drop_assertion("the replies to the other commands of query_response", format!(
                         "the {} check does not log in or send other commands of `query_response`",
                         self.check_type
                     ));
@@ -117,13 +117,17 @@ impl Protocol {
                 Step::Expect(_) | Step::Send(_) | Step::StartTls => {}
             }
         }
-        for regex in &unchecked {
-            let warning = format!(
-                "the {} check requires positive replies, but does not compare them with `{}`",
-                self.check_type,
-                unchecked.join("` or `")
-            );
-            monitor.drop_assertion(&format!("expect: {regex}"), warning);
+        let warning = format!(
+            "the {} check requires positive replies, but does not compare them with `{}`",
+            self.check_type,
+            unchecked.join("` or `")
+        );
+        for regex in unchecked {
+            // Only a server without the standard's extensions fails this greeting, which is no outage.
+            match matches_any(regex, &["220 host ESMTP ready".to_owned()]) {
+                true => monitor.warn(&warning),
+                false => monitor.drop_assertion(&format!("expect: {regex}"), &warning),
+            }
         }
     }
 }

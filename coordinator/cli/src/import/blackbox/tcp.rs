@@ -115,11 +115,14 @@ fn expect(monitor: &mut Object, regex: &str) {
         return;
     }
     let text = pattern::escape_bytes(&text);
-    if extent != Extent::Anywhere {
-        monitor.warn(format!(
-            "`expect` accepts only text, so `{text}` anywhere in the response is up, even if no \
+    let warning = format!(
+        "`expect` accepts only text, so `{text}` anywhere in the response is up, even if no \
              line matches `{regex}`"
-        ));
+    );
+    match extent {
+        Extent::Anywhere => {}
+        Extent::Prefix | Extent::Whole => monitor.warn(warning),
+        Extent::Partial => monitor.drop_assertion(&format!("expect: {regex}"), warning),
     }
     monitor.options.set("expect", text);
 }

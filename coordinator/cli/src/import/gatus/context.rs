@@ -44,6 +44,8 @@ pub(super) struct Rewritten {
     pub(super) endpoint: Value,
     pub(super) url: Text,
     pub(super) warnings: Vec<String>,
+    /// The original text of the conditions that are now empty.
+    pub(super) unconverted: Vec<String>,
 }
 
 /// Where a value is inserted, which determines how a step encodes it.
@@ -134,9 +136,12 @@ impl<'a> Context<'a> {
         }
         let body = endpoint.get("body").text().unwrap_or_default();
         let body = self.insert(body, Place::of_body(endpoint))?;
-        let mut conditions = Vec::new();
+        let (mut conditions, mut unconverted) = (Vec::new(), Vec::new());
         for entry in endpoint.get("conditions").items() {
-            conditions.push(Value::Text(self.condition(raw(entry).unwrap_or_default())?));
+            let source = raw(entry).unwrap_or_default();
+            let condition = self.condition(source)?;
+            unconverted.extend(condition.is_empty().then(|| source.to_owned()));
+            conditions.push(Value::Text(condition));
         }
         let endpoint = endpoint
             .select(|key| UNCHANGED.contains(&key))
@@ -149,6 +154,7 @@ impl<'a> Context<'a> {
             endpoint,
             url: Text::with_variables(&url),
             warnings: std::mem::take(&mut self.warnings),
+            unconverted,
         })
     }
 

@@ -202,7 +202,8 @@ fn set_request(endpoint: &Value, target: Target, monitor: &mut Object) {
             let escaped = body.map_literals(pattern::escape_bytes);
             monitor.options.set("send", escaped);
         }
-        ("ssh", _) if raw(endpoint.get("ssh").get("username")).is_some() => monitor.warn(
+        ("ssh", _) if raw(endpoint.get("ssh").get("username")).is_some() => monitor.drop_assertion(
+            "the SSH login and the exit code of its command",
             "only the SSH greeting is checked, without a login or a command; run the command as \
              a job that pings a heartbeat",
         ),

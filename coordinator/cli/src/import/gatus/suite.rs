@@ -9,6 +9,7 @@ use vigilmon_common::result::{STEP_NAME_MAX, STEPS_MAX};
 
 use super::context::Context;
 use super::{client, duration, endpoint, flag, raw, title};
+use crate::import::report::one_line;
 use crate::import::{Document, Fields, Import, Object, Value, limits, redirects};
 
 const DEFAULT_INTERVAL: Duration = Duration::from_mins(10);
@@ -95,6 +96,9 @@ fn step(
     }
     redirects::warn_about_credentials(&mut step);
     step.warnings.extend(rewritten.warnings);
+    step.unconverted.retain(|it| !it.is_empty());
+    step.unconverted
+        .extend(rewritten.unconverted.iter().map(|it| one_line(it)));
     step.options.set("url", rewritten.url);
     let name = &step.title[..step.title.floor_char_boundary(STEP_NAME_MAX)];
     step.options.set("name", name.trim_end());
@@ -115,6 +119,8 @@ fn expects_rejection(endpoint: &Value) -> bool {
 
 /// Moves the connection and certificate settings from the steps to the monitor.
 fn share_settings(steps: &mut [Object], monitor: &mut Object) -> Result<(), String> {
+    let validity = |step: &Object| limits::duration(&step.options, "cert_min_validity");
+    let strictest = steps.iter().filter_map(validity).max();
     // Returns whether the steps agree.
     let mut share = |key: &str, monitor: &mut Object| {
         let values = steps.iter().map(|step| step.options.get(key).cloned());
@@ -136,7 +142,11 @@ fn share_settings(steps: &mut [Object], monitor: &mut Object) -> Result<(), Stri
     }
     share("cert_warn", monitor);
     if !share("cert_min_validity", monitor) {
-        monitor.warn("its first `[CERTIFICATE_EXPIRATION]` condition now applies to every step");
+        if let Some(strictest) = strictest {
+            monitor.options.set("cert_min_validity", strictest);
+        }
+        monitor
+            .warn("its strictest `[CERTIFICATE_EXPIRATION]` condition now applies to every step");
     }
     Ok(())
 }

@@ -124,10 +124,10 @@ fn port(tables: &Tables, row: &Row, title: &str) -> Result<Object, String> {
         }
         _ => return Ok(monitor),
     }
-    // The schema of the database does not reveal that version.
+    // The databases of 2.5.9 and 2.5.10 have the same schema, so keep the stricter check.
     monitor.warn(
         "Uptime Kuma 2.5.10 and later check only that the port is open; to do the same, change the \
- type to `tcp`",
+         type to `tcp`",
     );
     enable_cert_warn(tables, &mut monitor);
     Ok(monitor)

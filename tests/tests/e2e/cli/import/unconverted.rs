@@ -34,7 +34,7 @@ fn blackbox(prober: &str, settings: Value) -> String {
     let target = if prober == "http" {
         URL
     } else {
-        "shop.invalid:25"
+        "shop.invalid:7"
     };
     let modules = json!({"modules": {"m": {"prober": prober, prober: settings}}});
     let prometheus = json!({"scrape_configs": [{
@@ -107,9 +107,15 @@ fn of_gatus() -> Vec<(String, &'static str)> {
         "[STATUS] == 200 || [BODY] == ok",
     ];
     let mut all = Vec::from(conditions.map(|it| (gatus(URL, it), it)));
-    let step = json!({"name": "a", "url": URL, "conditions": [conditions[0], conditions[1]]});
+    let ssh = json!({"endpoints": [{"name": "shop", "url": "ssh://shop.invalid", "ssh": {"username": "a"}, "conditions": ["[STATUS] == 0"]}]});
+    let text = "the SSH login and the exit code of its command";
+    all.push((
+        import("gatus", &[("config.yaml", &ssh.to_string())]).yaml,
+        text,
+    ));
+    let step = json!({"name": "a", "url": URL, "conditions": [conditions[0], "[BODY] == pat(*[CONTEXT].id*)"]});
     let suite = json!({"suites": [{"name": "shop", "endpoints": [step]}]}).to_string();
-    let text = "step 1 (a): [BODY].a[*] == ok; step 1 (a): [IP] == 192.0.2.1";
+    let text = "step 1 (a): [BODY].a[*] == ok; step 1 (a): [BODY] == pat(*[CONTEXT].id*)";
     all.push((import("gatus", &[("config.yaml", &suite)]).yaml, text));
     all
 }
@@ -117,6 +123,16 @@ fn of_gatus() -> Vec<(String, &'static str)> {
 fn of_blackbox() -> Vec<(String, &'static str)> {
     let dns = |key: &str, regex| json!({"query_name": "a.invalid", "query_type": "A", "validate_answer_rrs": {key: [regex]}});
     let modules = [
+        (
+            "tcp",
+            json!({"query_response": [{"expect": "^status: (ok|fine)"}]}),
+            "expect: ^status: (ok|fine)",
+        ),
+        (
+            "tcp",
+            json!({"query_response": [{"expect": "^220 ([^ ]+) ESMTP (.+)$"}, {"send": "EHLO a"}, {"send": "RCPT TO:<a>"}, {"expect": "^250"}]}),
+            "the replies to the other commands of query_response",
+        ),
         (
             "http",
             json!({"fail_if_body_matches_regexp": ["[a"]}),
