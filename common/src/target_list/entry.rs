@@ -90,6 +90,8 @@ pub struct Entry {
     pub description: String,
     /// Assumptions, and values that are not used.
     pub warnings: Vec<String>,
+    /// A keyword that the check type cannot search for.
+    pub unchecked_keyword: Option<String>,
 }
 
 impl Entry {
@@ -119,6 +121,7 @@ impl Entry {
         let (keyword, method) = (cells.get(Column::Keyword), cells.get(Column::Method));
         if entry.check != Some(HTTP) {
             entry.warn_if_unused(keyword, "keyword");
+            entry.unchecked_keyword = entry.check.and(keyword).map(str::to_owned);
             entry.warn_if_unused(method, "method");
             return Ok(entry);
         }

@@ -298,28 +298,45 @@ fn records(mut text: &str, header: &Header, keyword_index: Option<usize>) -> Vec
             continue;
         }
         let width = header.titles.len();
-        let keyword = keyword_index.and_then(|index| cells().nth(index));
+        let keyword = keyword_index.and_then(|index| record.get(index));
+        let keyword = keyword.map(|it| read_keyword(it, raw));
         let values = if !cells().skip(width).all(str::is_empty) {
             Err(
                 "it has more columns than the header; quote values that contain the delimiter, without a space before the quote",
             )
-        } else if keyword.is_some_and(|it| has_ambiguous_quotes(it, raw)) {
+        } else if keyword == Some(None) {
             Err(
                 "its keyword has ambiguous quotes; enclose it in quotes directly after the delimiter, and double the quotes inside it",
             )
         } else {
-            Ok(cells().take(width).map(str::to_owned).collect())
+            let cell = |(index, cell)| {
+                keyword
+                    .flatten()
+                    .filter(|_| Some(index) == keyword_index)
+                    .unwrap_or(cell)
+            };
+            Ok(cells()
+                .take(width)
+                .enumerate()
+                .map(cell)
+                .map(str::to_owned)
+                .collect())
         };
         records.push((first_line, values));
     }
     records
 }
 
+/// The keyword in a cell of the row `raw`, with its outer spaces if it is quoted. `None` if its quotes are ambiguous.
+///
 /// The reader accepts malformed quoting. It keeps a quote that follows a space, and removes one that is closed
 /// inside a cell. In a keyword, either can be meant as text, such as a JSON string.
-fn has_ambiguous_quotes(keyword: &str, raw: &str) -> bool {
-    let is_verbatim = raw.contains(keyword) && !keyword.starts_with('"');
-    !is_verbatim && !raw.contains(&keyword.replace('"', "\"\""))
+fn read_keyword<'a>(cell: &'a str, raw: &str) -> Option<&'a str> {
+    let trimmed = cell.trim();
+    if !trimmed.is_empty() && raw.contains(&format!("\"{}\"", cell.replace('"', "\"\""))) {
+        return Some(cell);
+    }
+    (raw.contains(trimmed) && !trimmed.starts_with('"')).then_some(trimmed)
 }
 
 /// Whether every quoted value is closed at the end of its cell.

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use vigilmon_common::target_list::{self, Entry, Row};
 
+use super::report::one_line;
 use super::validation::validate;
 use super::{Import, Kind, Object, limits};
 use crate::format;
@@ -65,6 +66,10 @@ fn convert(name: &str, entry: &Entry) -> Object {
     }
     object.describe(&entry.description);
     entry.warnings.iter().for_each(|text| object.warn(text));
+    let keyword = entry.unchecked_keyword.iter();
+    object
+        .unconverted
+        .extend(keyword.map(|it| one_line(&format!("keyword: {it}"))));
     object
 }
 

@@ -304,7 +304,7 @@ fn header_assertions(monitor: &mut Object, settings: &Value) {
                 monitor.options.push("expect_header", format!("{name}:"));
             }
             if !(must_match && literal.matches_everything()) {
-                monitor.drop_assertion(&format!("{key}: {name}: {regex}"), format!(
+                monitor.drop_assertion(&format!("{key}: {name}: {regex}{}", if is_required { "" } else { " (allow_missing)" }), format!(
                     "`{key}` is not supported, so the value of the `{name}` header is not checked; \
                      `expect_header` can require an exact value"
                 ));

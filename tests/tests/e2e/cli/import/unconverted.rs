@@ -180,7 +180,9 @@ fn a_dropped_assertion_keeps_its_text_and_blocks_the_whole_file() {
         import("upptime", &[(".upptimerc.yml", &site)]).yaml,
         "__dangerous__body_degraded: slow",
     );
-    let all = [of_kuma(), of_gatus(), of_blackbox(), vec![upptime]].concat();
+    let table = [("list.csv", "URL,Keyword\ntcp://shop.invalid:7,hello\n")];
+    let list = (import("list", &table).yaml, "keyword: hello");
+    let all = [of_kuma(), of_gatus(), of_blackbox(), vec![upptime, list]].concat();
     for (yaml, text) in &all {
         let parsed: Value = serde_saphyr::from_str(yaml).unwrap();
         assert_eq!(parsed["monitors"][0]["unconverted"], *text, "{yaml}");
@@ -247,6 +249,7 @@ fn a_keyword_with_ambiguous_quotes_is_skipped() {
         (r#""""ok""""#, Some(r#""ok""#)),
         (r#"{"status":"ok"}"#, Some(r#"{"status":"ok"}"#)),
         (r#""Sorry, closed""#, Some("Sorry, closed")),
+        (r#"" ok ""#, Some(" ok ")),
         (r#" 5" disk"#, Some(r#"5" disk"#)),
     ];
     for (cell, keyword) in rows {
