@@ -290,7 +290,12 @@ impl UptimeLog {
                 // A stored status can be older than that, and date from another clock.
                 let before_start = self.clock_reading.map(|at| at - JUMP_MIN);
                 let last = self.last.or(self.jump.map(|it| it.to)).or(before_start);
-                let last = last.unwrap_or(since);
+                // The commit of a new monitor can have been in progress during the last mark.
+                let may_be_new = history.is_none() && self.jump.is_none();
+                let is_recent = |mark: Time| may_be_new && since > mark - MARK_EVERY;
+                let last = last
+                    .filter(|_| !self.last.is_some_and(is_recent))
+                    .unwrap_or(since);
                 (since.max(last).min(now), None)
             }
             (Some(_), Evaluable::NotSince(_)) | (None, Evaluable::Yes) => return None,

@@ -65,6 +65,17 @@ fn spans(incident: &Incident) -> Vec<(i64, Option<i64>)> {
 }
 
 #[test]
+fn a_monitor_whose_commit_spanned_a_mark_is_unevaluated_since_its_creation() {
+    let mut log = UptimeLog::default();
+    let marks = log.marks(&HashMap::new(), at(85));
+    log.marked(&marks, &HashMap::new(), at(85));
+    for (since, expected) in [(82, 82), (90, 90), (20, 85)] {
+        let mark = log.change(ID, Evaluable::NotSince(at(since)), at(100));
+        assert_eq!(mark.unwrap().from, at(expected));
+    }
+}
+
+#[test]
 fn only_the_global_periods_of_an_incident_are_downtime() {
     let mut log = IncidentLog::default();
     log.begin(incident(Scope::Regional, 1, at(10), at(310)), None, at(310));
