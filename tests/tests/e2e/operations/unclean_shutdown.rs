@@ -24,6 +24,10 @@ fn only_the_start_after_a_kill_warns() {
     for options in [Options::coordinator(), Options::new()] {
         let (mut up, mut kills) = (Up::start(&options), 0);
         for signal in [Signal::KILL, Signal::TERM, Signal::KILL, Signal::INT] {
+            // The coordinator creates this file after it has begun to serve requests.
+            wait::until_true("the run is marked", WAIT_TIMEOUT, || {
+                up.data().join("running").exists()
+            });
             up.process().signal(signal);
             up.process().wait(WAIT_TIMEOUT);
             up.start_again(&options);
