@@ -20,8 +20,8 @@ pub(super) const LATE_MAX: Duration = Duration::from_millis(250);
 /// The time between two timers of a check.
 const TICK: Duration = Duration::from_millis(250);
 
-/// A timeout still counts if pauses took at most this fraction of it. Otherwise one stall of a busy
-/// machine would discard every hanging check of an outage.
+/// A stall is short if it took at most this fraction of the timeout. A timeout or a pass then still
+/// counts, or a busy machine would discard most checks. A longer stall distorts the response time too much.
 const TIMEOUT_SHARE_DIVISOR: u32 = 5;
 
 /// The result of running a future with a deadline.
@@ -29,26 +29,40 @@ const TIMEOUT_SHARE_DIVISOR: u32 = 5;
 pub(super) struct RunResult<T> {
     /// The future's output, or `None` if the deadline passed.
     pub(super) done: Option<T>,
-    /// The total time that the process stalled, if significant.
-    pub(super) paused: Option<Duration>,
+    /// The stall of the process, if significant.
+    pub(super) paused: Option<Stall>,
+}
+
+/// The total time that the process stalled during a check.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stall {
+    pub(super) length: Duration,
+    is_short: bool,
 }
 
 impl<T, E> RunResult<Result<T, E>> {
     /// Removes the stall if a response arrived, so that the caller can evaluate it first.
-    pub(super) fn take_stall_of_response(&mut self) -> Option<Duration> {
+    pub(super) fn take_stall_of_response(&mut self) -> Option<Stall> {
         let has_response = matches!(self.done, Some(Ok(_)));
         self.paused.take_if(|_| has_response)
     }
 }
 
-/// Whether an outcome counts despite a stall, which only an unexpected 5xx status does. A stall can
-/// cause other failures, because it can truncate a body or let a login expire.
-pub(super) fn is_definite(outcome: &Outcome) -> bool {
-    // WebSocket and gRPC checks report an unexpected status with the latter two codes.
-    use ReasonCode::{HttpProtocol, HttpStatus, WsHandshake};
-    matches!(outcome, Outcome::Down(reason)
-        if matches!(reason.code, HttpStatus | WsHandshake | HttpProtocol)
-            && matches!(reason.status_code, Some(500..600)))
+impl Stall {
+    /// Whether an outcome is in doubt. A stall can cause any failure except an unexpected 5xx status,
+    /// because it can truncate a body or let a login expire. A pass is in doubt only after a long stall.
+    pub(super) const fn discards(self, outcome: &Outcome) -> bool {
+        // WebSocket and gRPC checks report an unexpected status with the latter two codes.
+        use ReasonCode::{HttpProtocol, HttpStatus, WsHandshake};
+        match outcome {
+            Outcome::Up => !self.is_short,
+            Outcome::Down(reason) => !matches!(
+                (reason.code, reason.status_code),
+                (HttpStatus | WsHandshake | HttpProtocol, Some(500..600))
+            ),
+            Outcome::Degraded(_) | Outcome::Inconclusive(_) => true,
+        }
+    }
 }
 
 /// Runs a future until it completes or the deadline passes. A timer that is more than
@@ -59,7 +73,7 @@ pub(super) async fn until<F: Future + ?Sized>(
     mut future: Pin<Box<F>>,
 ) -> RunResult<F::Output> {
     let timeout = deadline.saturating_duration_since(clock::tokio_now());
-    let mut total = Duration::ZERO;
+    let mut length = Duration::ZERO;
     loop {
         let due = deadline.min(clock::tokio_now() + TICK);
         let done = tokio::time::timeout_at(due, future.as_mut()).await.ok();
@@ -68,13 +82,12 @@ pub(super) async fn until<F: Future + ?Sized>(
             threads::record_late_timer();
         }
         if now > due + stall_threshold {
-            total += now - due;
+            length += now - due;
         }
         if done.is_some() || now >= deadline {
-            let tolerated = done
-                .as_ref()
-                .map_or(timeout / TIMEOUT_SHARE_DIVISOR, |_| Duration::ZERO);
-            let paused = (total > tolerated).then_some(total);
+            let is_short = length <= timeout / TIMEOUT_SHARE_DIVISOR;
+            let is_significant = !is_short || (done.is_some() && !length.is_zero());
+            let paused = is_significant.then_some(Stall { length, is_short });
             return RunResult { done, paused };
         }
     }
@@ -100,7 +113,10 @@ mod tests {
             tokio::time::sleep(Duration::from_secs(1)).await;
         });
         let ran = until(after(Duration::from_secs(60)), LATE_MAX, slow).await;
-        assert!(ran.done.is_some() && ran.paused > Some(LATE_MAX), "{ran:?}");
+        assert!(
+            ran.done.is_some() && ran.paused.is_some_and(|stall| stall.length > LATE_MAX),
+            "{ran:?}"
+        );
     }
 
     #[tokio::test(start_paused = true)]
@@ -110,7 +126,10 @@ mod tests {
             std::future::pending::<()>().await;
         });
         let ran = until(after(TICK / 2), LATE_MAX, slow).await;
-        assert!(ran.done.is_none() && ran.paused > Some(LATE_MAX), "{ran:?}");
+        assert!(
+            ran.done.is_none() && ran.paused.is_some_and(|stall| stall.length > LATE_MAX),
+            "{ran:?}"
+        );
     }
 
     #[tokio::test(start_paused = true)]
@@ -121,7 +140,10 @@ mod tests {
             Box::pin(simulate_pause()),
         )
         .await;
-        assert!(ran.done.is_some() && ran.paused > Some(LATE_MAX), "{ran:?}");
+        assert!(
+            ran.done.is_some() && ran.paused.is_some_and(|stall| stall.length > LATE_MAX),
+            "{ran:?}"
+        );
     }
 
     #[tokio::test(start_paused = true)]

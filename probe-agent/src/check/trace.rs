@@ -19,7 +19,7 @@ use vigilmon_runtime::clock::Stopwatch;
 use super::addresses::Server;
 use super::failure::Failure;
 use super::http_client::intermediary::Detour;
-use super::pause::{self, RunResult};
+use super::pause::{RunResult, Stall};
 use crate::check::transport::tls;
 use crate::probe::CheckOutput;
 
@@ -122,20 +122,26 @@ impl Trace {
         Err(match (ran.paused, ran.done) {
             (None, Some(Ok(done))) => return Ok(done),
             (paused, Some(Err(failure)))
-                if paused.is_none() || pause::is_definite(&failure.outcome) =>
+                if paused.is_none_or(|stall| !stall.discards(&failure.outcome)) =>
             {
                 self.failed(failure.outcome, failure.hint)
             }
-            (Some(pause), _) => self.stalled(pause),
+            (Some(stall), _) => self.stalled(stall),
             (None, _) => self.failed(self.timed_out(timeout), String::new()),
         })
     }
 
+    /// Replaces an evaluated result if a stall puts it in doubt.
+    pub(super) fn unless_stalled(&self, checked: CheckOutput, stall: Option<Stall>) -> CheckOutput {
+        let stall = stall.filter(|stall| stall.discards(&checked.outcome));
+        stall.map_or(checked, |stall| *self.stalled(stall))
+    }
+
     /// The result after a stall of the process. It is inconclusive, because neither a failure nor
     /// the latency can be attributed to the target.
-    pub(super) fn stalled(&self, pause: Duration) -> Box<CheckOutput> {
-        let pause = duration::rounded(pause);
-        let text = format!("the agent stalled for {pause} during the check");
+    pub(super) fn stalled(&self, stall: Stall) -> Box<CheckOutput> {
+        let length = duration::rounded(stall.length);
+        let text = format!("the agent stalled for {length} during the check");
         let hint = "check whether the agent's host was suspended or is short of CPU";
         let reason = Reason::new(ReasonCode::AgentOverload, text);
         self.failed(Outcome::Inconclusive(reason), hint.to_owned())

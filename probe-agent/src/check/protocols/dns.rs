@@ -63,8 +63,11 @@ pub(crate) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) 
         // As for any failed lookup: the resolver is not the target, and the references are tested.
         trace.address = None;
     }
+    let stall = ran.take_stall_of_response();
     match trace.conclude(ran, timeout) {
-        Ok(answered) => trace.to_checked(spec.evaluate(&answered, duration)),
+        Ok(answered) => {
+            trace.unless_stalled(trace.to_checked(spec.evaluate(&answered, duration)), stall)
+        }
         Err(checked) if spec.uses_system_resolver() && !is_domain_silent => {
             blame_system_resolver(*checked)
         }

@@ -134,7 +134,7 @@ async fn check_until(
     let (request, mut cookies) = (Request::new(spec, body_mode), Cookies::default());
     let mut ran = send(checker, &request, &mut cookies, deadline, &mut trace).await;
     let (duration, stall) = (watch.elapsed(), ran.take_stall_of_response());
-    let mut checked = match trace.conclude(ran, timeout) {
+    let checked = match trace.conclude(ran, timeout) {
         Ok((response, hop)) => {
             let hint = intermediary::hint(
                 &spec.url,
@@ -155,9 +155,7 @@ async fn check_until(
         }
         Err(checked) => *checked,
     };
-    if let Some(stall) = stall.filter(|_| !pause::is_definite(&checked.outcome)) {
-        checked = *trace.stalled(stall);
-    }
+    let mut checked = trace.unless_stalled(checked, stall);
     if !trace.servers.is_empty()
         && !checked.outcome.is_down()
         && spec.extras().proxy.is_none()

@@ -4,8 +4,8 @@
 //! redirects and assertions work as in an HTTP check. The steps share variables, cookies and the
 //! secrets to mask. The first failure determines the result, and only `always` steps run after it.
 //!
-//! A step that passes during a stall does not end the run, because a later one may still fail
-//! definitely. Any other result is then inconclusive.
+//! A step that passes during a stall does not end the run. The stall can still cause a later failure,
+//! so it applies to the combined result.
 
 use std::time::Duration;
 
@@ -22,13 +22,14 @@ use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
 use vigilmon_runtime::random;
 
 use super::http::{self, Request};
+use crate::check::Checker;
 use crate::check::evaluator::Evaluator;
 use crate::check::http_client::cookies::Cookies;
 use crate::check::http_client::exchange::HttpResponse;
 use crate::check::http_client::redirect::{self, Hop};
 use crate::check::http_client::{request_ids, text};
+use crate::check::pause::Stall;
 use crate::check::trace::Trace;
-use crate::check::{Checker, pause};
 use crate::probe::CheckOutput;
 
 /// The `always` steps share this fraction of the timeout, so that they also run after a timeout.
@@ -49,7 +50,7 @@ pub(crate) async fn check(
     let mut run = Run::new(checker, evaluator, spec, spec.variables(random::bytes()));
     let mut result = CheckOutput::bare(Outcome::Up);
     let (mut steps, mut phases, mut expiries) = (Vec::new(), Phases::default(), Vec::new());
-    let mut first_stall = None;
+    let mut stalls = Vec::new();
     for (index, step) in spec.steps.iter().enumerate() {
         let has_failed = result.outcome != Outcome::Up;
         let step_start = elapsed();
@@ -61,28 +62,33 @@ pub(crate) async fn check(
             && let Some(mut checked) = run.step(index, time_limit(spec, index, timeout)).await
         {
             let stall = run.stall.take();
-            row.outcome = Some(stall.as_deref().unwrap_or(&checked).outcome.kind());
+            row.outcome = Some(match &stall {
+                Some((stall, stalled)) if stall.discards(&checked.outcome) => {
+                    stalled.outcome.kind()
+                }
+                _ => checked.outcome.kind(),
+            });
             row.status_code = checked.trace.as_ref().and_then(|trace| trace.status);
             row.duration = Some(elapsed().saturating_sub(step_start));
             phases = sum(phases, checked.phases);
             expiries.extend(checked.certificate.take());
             if !has_failed {
                 result = checked;
-                first_stall = first_stall.or(stall);
+                stalls.extend(stall);
             }
         }
         steps.push(row);
     }
-    if let Some(stall) = first_stall.filter(|_| !pause::is_definite(&result.outcome)) {
-        result = *stall;
-    }
-    let observation = result.observation.get_or_insert_default();
-    observation.steps = steps;
     if result.outcome == Outcome::Up {
         let verdict = assertion::evaluate_latency(&spec.options(), elapsed());
-        observation.assertions = verdict.assertions;
+        result.observation.get_or_insert_default().assertions = verdict.assertions;
         result.outcome = verdict.outcome;
     }
+    let discarding = stalls
+        .into_iter()
+        .find(|(stall, _)| stall.discards(&result.outcome));
+    let mut result = discarding.map_or(result, |(_, stalled)| *stalled);
+    result.observation.get_or_insert_default().steps = steps;
     result.phases = phases;
     result.certificate = expiries.into_iter().reduce(Expiry::earliest);
     result
@@ -120,8 +126,8 @@ struct Run<'a> {
     captured: Vec<String>,
     /// The URL of the last response.
     previous: Option<Url>,
-    /// The inconclusive result of the last step, if a stall puts its response in doubt.
-    stall: Option<Box<CheckOutput>>,
+    /// The stall during the last step, and the result that replaces one that it puts in doubt.
+    stall: Option<(Stall, Box<CheckOutput>)>,
 }
 
 impl<'a> Run<'a> {
@@ -162,9 +168,9 @@ impl<'a> Run<'a> {
             Ok(request) => self.request(step, &request, limit).await,
         };
         self.label(index, &mut checked);
-        if let Some(mut stall) = self.stall.take() {
-            self.label(index, &mut stall);
-            self.stall = Some(stall);
+        if let Some((stall, mut stalled)) = self.stall.take() {
+            self.label(index, &mut stalled);
+            self.stall = Some((stall, stalled));
         }
         Some(checked)
     }
@@ -277,8 +283,7 @@ impl<'a> Run<'a> {
             *expiry =
                 Expiry::new(expiry.validity, host, false).with_revocation(expiry.revocation());
         }
-        let stall = stall.filter(|_| !pause::is_definite(&checked.outcome));
-        self.stall = stall.map(|stall| trace.stalled(stall));
+        self.stall = stall.map(|stall| (stall, trace.stalled(stall)));
         self.secrets = trace.secrets;
         checked
     }

@@ -55,11 +55,12 @@ pub(crate) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration)
         }
         ([_, ..], _) => Some(Ok(())),
     };
-    let ran = RunResult {
+    let mut ran = RunResult {
         done: ran.done.or_else(on_timeout),
         ..ran
     };
-    match trace.conclude(ran, timeout) {
+    let stall = ran.take_stall_of_response();
+    let checked = match trace.conclude(ran, timeout) {
         Ok(()) => CheckOutput {
             duration: Some(ping::mean(&round_trips)),
             // A ping has no phases.
@@ -67,7 +68,8 @@ pub(crate) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration)
             ..trace.to_checked(spec.evaluate(&round_trips))
         },
         Err(checked) => *checked,
-    }
+    };
+    trace.unless_stalled(checked, stall)
 }
 
 /// Sends the packets and records the round-trip times. Multiple addresses are raced like

@@ -5,7 +5,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use tokio::sync::mpsc::unbounded_channel;
-use vigilmon_model::monitor::{HttpDraft, OptionsDraft, WsDraft};
+use vigilmon_model::monitor::{HttpDraft, OptionsDraft, TcpDraft, WsDraft};
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_model::schedule::CheckSpec;
 
@@ -14,9 +14,19 @@ use super::support::*;
 use crate::check::{Checker, TimeLimits};
 use crate::probe::CheckOutput;
 
+/// The stall takes more than a fifth of this.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// Runs a check against a server that returns the status in the path, such as `/504`. The agent
 /// stalls while it waits for the first response.
 async fn stalled(spec: impl FnOnce(SocketAddr) -> CheckSpec) -> CheckOutput {
+    stalled_within(TEST_TIMEOUT, spec).await
+}
+
+async fn stalled_within(
+    timeout: Duration,
+    spec: impl FnOnce(SocketAddr) -> CheckSpec,
+) -> CheckOutput {
     let (received, mut requests) = unbounded_channel();
     let (resume, resumed) = mpsc::channel::<()>();
     let (address, _) = serve_with(move |request| {
@@ -39,7 +49,7 @@ async fn stalled(spec: impl FnOnce(SocketAddr) -> CheckSpec) -> CheckOutput {
         ..checker()
     };
     let spec = spec(address);
-    tokio::join!(checker.check_once(&spec, TEST_TIMEOUT), stall).0
+    tokio::join!(checker.check_once(&spec, timeout), stall).0
 }
 
 fn steps(address: SocketAddr, paths: &[&str]) -> CheckSpec {
@@ -68,13 +78,53 @@ async fn an_unexpected_server_error_is_down_despite_a_stall() {
 }
 
 #[tokio::test]
-async fn an_expected_server_error_is_inconclusive_after_a_stall() {
-    for http in [HttpDraft::default(), contains("maintenance")] {
+async fn a_pass_counts_only_after_a_short_stall() {
+    let specs: [fn(SocketAddr) -> CheckSpec; 3] = [
+        |address| spec(&format!("http://{address}/200"), HttpDraft::default()),
+        |address| steps(address, &["/200", "/200"]),
+        |address| {
+            spec_of(TcpDraft {
+                address: Some(address.to_string()),
+                send: Some("GET /200 HTTP/1.1\r\n\r\n".to_owned()),
+                expect: Some("200".to_owned()),
+                ..TcpDraft::default()
+            })
+        },
+    ];
+    for spec in specs {
+        assert_eq!(stalled(spec).await.outcome, Outcome::Up);
+        let checked = stalled_within(SHORT_TIMEOUT, spec).await;
+        assert_eq!(inconclusive(&checked).0, ReasonCode::AgentOverload);
+    }
+}
+
+#[tokio::test]
+async fn steps_that_are_slow_because_of_a_stall_are_inconclusive() {
+    let options = OptionsDraft {
+        degraded_latency: Some(vec![Duration::from_millis(500)]),
+        ..OptionsDraft::default()
+    };
+    let slow = |address| spec_with(&format!("http://{address}"), vec![step("/200")], options);
+    assert_eq!(
+        inconclusive(&stalled(slow).await).0,
+        ReasonCode::AgentOverload
+    );
+}
+
+#[tokio::test]
+async fn an_expected_server_error_is_evaluated_like_any_other_response() {
+    for (timeout, http) in [
+        (SHORT_TIMEOUT, HttpDraft::default()),
+        (TEST_TIMEOUT, contains("maintenance")),
+    ] {
         let http = HttpDraft {
             expect_status: Some("503".to_owned()),
             ..http
         };
-        let checked = stalled(|address| spec(&format!("http://{address}/503"), http)).await;
+        let checked = stalled_within(timeout, |address| {
+            spec(&format!("http://{address}/503"), http)
+        })
+        .await;
         assert_eq!(inconclusive(&checked).0, ReasonCode::AgentOverload);
     }
 }
@@ -89,7 +139,7 @@ async fn a_server_error_in_any_step_is_down_despite_a_stall() {
 
 #[tokio::test]
 async fn other_results_of_steps_are_inconclusive_after_a_stall() {
-    for paths in [["/200", "/200"], ["/200", "/401"], ["/401", "/504"]] {
+    for paths in [["/200", "/401"], ["/401", "/504"]] {
         let checked = stalled(|address| steps(address, &paths)).await;
         let (code, text) = inconclusive(&checked);
         assert_eq!(code, ReasonCode::AgentOverload);

@@ -46,11 +46,12 @@ impl Session<'_> {
             }
         };
         self.stream.state().recorded.truncate(received.len());
-        let paused = ran.paused;
-        let mut checked = match self
-            .trace
-            .conclude(RunResult { done, paused }, self.timeout)
-        {
+        let mut ran = RunResult {
+            done,
+            paused: ran.paused,
+        };
+        let stall = ran.take_stall_of_response();
+        let checked = match self.trace.conclude(ran, self.timeout) {
             Ok(()) => CheckOutput {
                 duration: Some(duration),
                 ..self
@@ -59,6 +60,7 @@ impl Session<'_> {
             },
             Err(checked) => *checked,
         };
+        let mut checked = self.trace.unless_stalled(checked, stall);
         if let Some(seen) = checked.observation.as_mut().filter(|_| self.target.is_text) {
             let is_partial = received.len() == RECORDED_MAX;
             let text = String::from_utf8_lossy(&received);
