@@ -17,7 +17,7 @@ macro_rules! with_alerting_keys {
             .flag("--severity <SEVERITY>"),
         key("labels", Labels(spec!(labels)), "Labels for routing and filtering").also("label")
             .flag_with_help("--label <K=V>", "Label for routing and filtering, as key=value"),
-        key("notify", Names(spec!(notify)), "Channels to notify; routes add to them, and without routes no others are notified")
+        key("notify", Names(spec!(notify)), "Channels to notify instead of the default channels; routes add to them")
             .flag("--notify <CHANNEL>"),
         key("depends_on", Names(spec!(depends_on)),
             "Monitors and heartbeats that it depends on, up to 10; its notifications are held while one is down")
