@@ -15,7 +15,8 @@ use std::time::Duration;
 /// leaves time for work that is not measured, such as the coordinator's in the same process.
 const INITIAL_FACTOR: u32 = 3;
 /// The spacing as a share of the stall. A throttled process spends much of its quota on waking up, however
-/// few checks it starts. The stall per check thus grows with the spacing, and all of it would keep that growing.
+/// few checks it starts. The stall per check thus grows with the spacing, so a share of 1 would increase
+/// the spacing without limit.
 const STALL_SHARE: f32 = 2.0 / 3.0;
 /// The time in which the spacing halves.
 const HALF_LIFE: Duration = Duration::from_secs(15);
