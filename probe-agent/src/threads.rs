@@ -9,6 +9,7 @@
 
 mod load;
 mod pace;
+mod stalls;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use tracing::{info, warn};
 
 pub(crate) use load::{Load, ThreadTime};
 pub(crate) use pace::{SharedPace, record_late_timer};
+pub(crate) use stalls::RecentStalls;
 
 /// More workers would complete checks faster than the runner can process them.
 const WORKERS_MAX: usize = 16;

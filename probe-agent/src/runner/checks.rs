@@ -205,8 +205,9 @@ impl<P: Probe> Runner<P> {
     }
 
     fn account_for_thread_time(&mut self, finished: &mut FinishedCheck) {
-        let (time, outcome) = (finished.time, &mut finished.checked.outcome);
+        let (mut time, outcome) = (finished.time, &mut finished.checked.outcome);
         self.balancer.record(time);
+        time.add_stalls(self.stalls.total(self.clock.monotonic()), outcome);
         if time.delay.is_zero() {
             return;
         }

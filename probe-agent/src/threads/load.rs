@@ -128,6 +128,14 @@ impl Load {
 }
 
 impl ThreadTime {
+    /// Adds the [recent stalls](super::RecentStalls) to the delay of a slow response. They do not excuse a
+    /// timeout, or no hanging target would be down under a CPU quota.
+    pub(crate) fn add_stalls(&mut self, stalls: Duration, outcome: &Outcome) {
+        if outcome.reason().map(|it| it.code) == Some(ReasonCode::Latency) {
+            self.delay += stalls;
+        }
+    }
+
     /// Makes the outcome of a check inconclusive if the delay may have caused it.
     pub(crate) fn discard_if_delayed(self, outcome: &mut Outcome, duration: Duration) {
         use ReasonCode::{DnsFailure, Latency, OauthToken, PingLoss, Timeout};

@@ -2,7 +2,7 @@
 //!
 //! Each situation first measures the CPU time that its process needs for all checks. A quota then allows
 //! only a fraction of that, which is the agent's capacity. After a minute, some targets start to fail.
-//! All situations run concurrently, with default settings.
+//! All situations run concurrently, with default settings apart from a few latency limits.
 
 mod quota;
 
@@ -30,6 +30,8 @@ const CHECKS: usize = 1800;
 const EVERY: Duration = Duration::from_secs(30);
 /// The monitors of each failing target.
 const FAILING: usize = 10;
+/// One in this many monitors has a latency limit, which throttling alone would exceed.
+const LIMITED: usize = 50;
 const SETTLE: Duration = Duration::from_secs(60);
 const SPAN: Duration = Duration::from_secs(210);
 /// Longer than a check that is still running, and the delivery of its result.
@@ -143,7 +145,15 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
             1 => erring.url(0),
             _ => format!("https://{}/", site.address(n)),
         };
-        format!("- {{name: {}, http: {{url: '{url}'}}}}\n", monitor_name(n))
+        let limit = if n % LIMITED == LIMITED - 1 {
+            ", max_latency: 200ms"
+        } else {
+            ""
+        };
+        format!(
+            "- {{name: {}, http: {{url: '{url}'{limit}}}}}\n",
+            monitor_name(n)
+        )
     });
     installation::write_monitors(&up, lines);
     ok(&up.cli(), APPLY);
