@@ -162,6 +162,8 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
     thread::sleep(EVERY);
 
     let cores = needed_cores(&up, process, &quota) / load;
+    // The first checks of all situations saturate the target, which then really exceeds the latency limits.
+    let down_before = metrics::failed_checks(&up);
     quota.set(cores);
     thread::sleep(SETTLE);
 
@@ -192,7 +194,7 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
     erring.set_failing(0, false);
     thread::sleep(DRAIN);
     // Count before the quota ends, because all situations then catch up on one target.
-    let down = metrics::failed_checks(&up);
+    let down = metrics::failed_checks(&up) - down_before;
     quota.set(setup.cpus);
     format!(
         "{name:21} {load:4.1} {:5.1}% {:5.0}% {:5} {:>14} {:>14}",
