@@ -1,8 +1,9 @@
 //! Checks and alerts of an agent that has too little CPU time for its monitors. This needs root.
 //!
 //! Each situation first measures the CPU time that its process needs for all checks. A quota then allows
-//! only a fraction of that, which is the agent's capacity. After a minute, some targets start to fail.
-//! All situations run concurrently, with default settings apart from a few latency limits.
+//! only a fraction of that. After a minute, some targets start to fail. The speed of a virtual machine
+//! changes within minutes, so the capacity is derived from a process that just keeps up at the same time.
+//! The settings are the defaults, apart from a few latency limits.
 
 mod quota;
 
@@ -71,17 +72,22 @@ const UP_VM: Setup = Setup {
     ..UP
 };
 
-/// Each setup, and its load as a multiple of its capacity.
-const SITUATIONS: [(Setup, f64); 8] = [
-    (AGENT, 1.3),
-    (AGENT, 2.0),
-    (AGENT, 3.5),
-    (AGENT_VM, 2.0),
-    (UP, 1.3),
-    (UP, 2.0),
-    (UP, 3.5),
-    (UP_VM, 2.0),
+/// Setups that run concurrently, each at these intended multiples of its capacity. The first is the
+/// reference. More than eight installations would saturate the target.
+const ROUNDS: [([Setup; 2], &[f64]); 2] = [
+    ([AGENT, UP], &[1.0, 1.3, 2.0, 3.5]),
+    ([AGENT_VM, UP_VM], &[1.0, 2.0]),
 ];
+
+struct Row {
+    /// The quota, and how much of a core the process used.
+    cores: f64,
+    used_cores: f64,
+    /// The checks that counted, as a share of those that were due.
+    useful: f64,
+    /// The remaining columns.
+    alerts: String,
+}
 
 pub(crate) fn print() {
     println!(
@@ -92,22 +98,40 @@ pub(crate) fn print() {
     );
     let site = HttpsSite::start(Chain::Ecdsa);
     for build in Build::compared() {
-        thread::scope(|scope| {
-            let site = &site;
-            let running =
-                SITUATIONS.map(|(setup, load)| scope.spawn(move || run(build, setup, load, site)));
-            for row in running {
-                println!(
-                    "  {build:>8} {}",
-                    row.join().expect("the situation completes")
-                );
-            }
-        });
+        for (setups, loads) in ROUNDS {
+            thread::scope(|scope| {
+                for setup in setups {
+                    let site = &site;
+                    scope.spawn(move || print_setup(build, setup, loads, site));
+                }
+            });
+        }
     }
 }
 
-/// Returns a row of the table.
-fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
+fn print_setup(build: Build, setup: Setup, loads: &[f64], site: &HttpsSite) {
+    let rows: Vec<Row> = thread::scope(|scope| {
+        let start = |&load| scope.spawn(move || run(build, setup, load, site));
+        let running = Vec::from_iter(loads.iter().map(start));
+        let rows = running.into_iter().map(|row| row.join());
+        rows.map(|row| row.expect("the situation completes"))
+            .collect()
+    });
+    let needed_cores = rows[0].used_cores / rows[0].useful;
+    let lines = rows.iter().map(|row| {
+        let load = needed_cores / row.cores;
+        format!(
+            "  {build:>8} {:21} {load:4.1} {:5.1}% {:5.0}% {}",
+            setup.name,
+            100.0 * row.cores,
+            100.0 * row.useful * load,
+            row.alerts
+        )
+    });
+    println!("{}", Vec::from_iter(lines).join("\n"));
+}
+
+fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> Row {
     let Setup { name, regions, .. } = setup;
     let quota = Quota::new(&format!("{name} at {load}"));
     quota.set(setup.cpus);
@@ -162,7 +186,7 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
     thread::sleep(EVERY);
 
     let cores = needed_cores(&up, process, &quota) / load;
-    // The first checks of all situations saturate the target, which then really exceeds the latency limits.
+    // Until now, the busy target could really exceed the latency limits.
     let down_before = metrics::failed_checks(&up);
     quota.set(cores);
     thread::sleep(SETTLE);
@@ -171,7 +195,7 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
     let (before, began) = (counted(), Instant::now());
     hanging.state.hanging.store(true, Relaxed);
     erring.set_failing(0, true);
-    thread::sleep(SPAN);
+    let [cpu] = CpuClock::measure([process], SPAN);
     // Regions share the capacity, so the one with the fewest checks determines the figure.
     let by_region = counted()
         .into_iter()
@@ -179,7 +203,7 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
         .take(regions)
         .map(|(after, before)| after - before);
     let useful = by_region.min().unwrap_or(0) as f64 * regions as f64;
-    let capacity = CHECKS as f64 / load * began.elapsed().div_duration_f64(EVERY);
+    let due = CHECKS as f64 * began.elapsed().div_duration_f64(EVERY);
     let messages = receiver.messages("hook");
     let paged = |prefix: &str| {
         let opened = messages.iter().filter(|it| it.kind() == "incident.opened");
@@ -196,14 +220,18 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> String {
     // Count before the quota ends, because all situations then catch up on one target.
     let down = metrics::failed_checks(&up) - down_before;
     quota.set(setup.cpus);
-    format!(
-        "{name:21} {load:4.1} {:5.1}% {:5.0}% {:5} {:>14} {:>14}",
-        100.0 * cores,
-        100.0 * useful / capacity,
+    let alerts = format!(
+        "{:5} {:>14} {:>14}",
         down.saturating_sub(correct_down_results(&up)),
         paged("erring"),
         paged("hanging"),
-    )
+    );
+    Row {
+        cores,
+        used_cores: cpu / SPAN.as_secs_f64(),
+        useful: useful / due,
+        alerts,
+    }
 }
 
 /// The smallest quota at which the process completes all checks. A throttled process works in bursts,
