@@ -195,7 +195,7 @@ impl Agent {
         });
         let stop = tasks.stop_token();
         tasks.spawn("agent", Policy::Critical, async move {
-            runner.run(stop).await;
+            Box::pin(runner.run(stop)).await;
             Ok(())
         });
         Ok(Self {
