@@ -36,7 +36,7 @@ use crate::link::{Backfill, Cause, Connection, Dialer, Event, StreamEventKind};
 use crate::metrics::Metrics;
 use crate::probe::Probe;
 use crate::storage::{self, Storage};
-use crate::threads::{Balancer, RecentStalls, Threads};
+use crate::threads::{Balancer, Threads};
 use crate::time::AgentClock;
 use addresses::FinishedAddressCheck;
 use checks::{CheckTaskResult, FinishedCheck, OVERDUE_SCAN_INTERVAL, RunningCheck};
@@ -104,7 +104,6 @@ pub(crate) struct Runner<P> {
     /// The running trace, which returns the description of its path.
     trace: JoinSet<Option<String>>,
     balancer: Balancer,
-    stalls: RecentStalls,
     tenants: Tenants,
     running: HashMap<Id, RunningCheck>,
     /// The timer for the next scan for hung checks.
@@ -156,7 +155,6 @@ impl<P: Probe> Runner<P> {
             paths: Paths::default(),
             trace: JoinSet::new(),
             balancer: Balancer::new(parts.threads),
-            stalls: RecentStalls::default(),
             tenants: Tenants::default(),
             running: HashMap::new(),
             overdue: Box::pin(tokio::time::sleep(OVERDUE_SCAN_INTERVAL)),
@@ -178,7 +176,6 @@ impl<P: Probe> Runner<P> {
             let wakeup = self.select(sleep, &stop).await;
             let now = self.clock.monotonic();
             self.balancer.pace().lock().record_wakeup(due, now);
-            self.stalls.record_wakeup(due, now);
             self.apply(wakeup);
         }
         if let Some(storage) = self.storage.take() {

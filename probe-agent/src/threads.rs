@@ -9,7 +9,6 @@
 
 mod load;
 mod pace;
-mod stalls;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -20,7 +19,6 @@ use tracing::{info, warn};
 
 pub(crate) use load::{Load, ThreadTime};
 pub(crate) use pace::{SharedPace, record_late_timer};
-pub(crate) use stalls::RecentStalls;
 
 /// More workers would complete checks faster than the runner can process them.
 const WORKERS_MAX: usize = 16;

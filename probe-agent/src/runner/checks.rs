@@ -207,7 +207,8 @@ impl<P: Probe> Runner<P> {
     fn account_for_thread_time(&mut self, finished: &mut FinishedCheck) {
         let (mut time, outcome) = (finished.time, &mut finished.checked.outcome);
         self.balancer.record(time);
-        time.add_stalls(self.stalls.total(self.clock.monotonic()), outcome);
+        let now = self.clock.monotonic();
+        time.add_stalls(self.balancer.pace().lock().recent_stalls(now), outcome);
         if time.delay.is_zero() {
             return;
         }

@@ -128,7 +128,7 @@ impl Load {
 }
 
 impl ThreadTime {
-    /// Adds the [recent stalls](super::RecentStalls) to the delay of a slow response. They do not excuse a
+    /// Adds the recent stalls of the process to the delay of a slow response. They do not excuse a
     /// timeout, or no hanging target would be down under a CPU quota.
     pub(crate) fn add_stalls(&mut self, stalls: Duration, outcome: &Outcome) {
         if outcome.reason().map(|it| it.code) == Some(ReasonCode::Latency) {

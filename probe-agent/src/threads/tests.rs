@@ -6,6 +6,7 @@ use std::thread;
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::schedule::Pace;
 use vigilmon_model::time::Time;
 use vigilmon_runtime::clock::Clock;
 
@@ -171,30 +172,30 @@ async fn only_the_time_since_a_wakeup_is_a_delay() {
 }
 
 /// Whether a failure after 700 ms counts at this monotonic time.
-fn counts(code: ReasonCode, stalls: &RecentStalls, now: Duration) -> bool {
+fn counts(code: ReasonCode, pace: &Pace, now: Duration) -> bool {
     let (mut time, mut outcome) = (ThreadTime::default(), Outcome::Down(Reason::new(code, "")));
-    time.add_stalls(stalls.total(now), &outcome);
+    time.add_stalls(pace.recent_stalls(now), &outcome);
     time.discard_if_delayed(&mut outcome, Duration::from_millis(700));
     outcome.is_down()
 }
 
 #[test]
 fn a_slow_response_is_inconclusive_only_while_the_process_is_throttled() {
-    let (millis, mut stalls) = (Duration::from_millis, RecentStalls::default());
-    (1..=5000).for_each(|n| stalls.record_wakeup(millis(2 * n - 2), millis(2 * n)));
-    assert!(counts(ReasonCode::Latency, &stalls, millis(10_000)));
+    let (millis, mut pace) = (Duration::from_millis, Pace::default());
+    (1..=5000).for_each(|n| pace.record_wakeup(millis(2 * n - 2), millis(2 * n)));
+    assert!(counts(ReasonCode::Latency, &pace, millis(10_000)));
     // The runner observes only half of every other period.
-    (51..=100).for_each(|n| stalls.record_wakeup(millis(200 * n - 50), millis(200 * n)));
-    assert!(!counts(ReasonCode::Latency, &stalls, millis(20_500)));
-    assert!(counts(ReasonCode::Timeout, &stalls, millis(20_500)));
-    assert!(counts(ReasonCode::Latency, &stalls, millis(30_000)));
+    (51..=100).for_each(|n| pace.record_wakeup(millis(200 * n - 50), millis(200 * n)));
+    assert!(!counts(ReasonCode::Latency, &pace, millis(20_500)));
+    assert!(counts(ReasonCode::Timeout, &pace, millis(20_500)));
+    assert!(counts(ReasonCode::Latency, &pace, millis(30_000)));
 }
 
 #[test]
 fn a_slow_response_counts_again_soon_after_a_suspension() {
-    let (secs, mut stalls) = (Duration::from_secs, RecentStalls::default());
-    stalls.record_wakeup(secs(1), secs(3600));
-    assert!(!counts(ReasonCode::Latency, &stalls, secs(3601)));
-    assert!(counts(ReasonCode::Latency, &stalls, secs(3615)));
-    assert!(counts(ReasonCode::Latency, &stalls, secs(100_000_000)));
+    let (secs, mut pace) = (Duration::from_secs, Pace::default());
+    pace.record_wakeup(secs(1), secs(3600));
+    assert!(!counts(ReasonCode::Latency, &pace, secs(3601)));
+    assert!(counts(ReasonCode::Latency, &pace, secs(3615)));
+    assert!(counts(ReasonCode::Latency, &pace, secs(100_000_000)));
 }

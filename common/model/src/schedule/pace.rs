@@ -8,6 +8,7 @@
 //!
 //! A CPU quota usually throttles the process while it waits for I/O, which no check measures. The spacing
 //! is therefore also at least a share of the time per check for which the scheduler woke up late.
+//! The same stalls determine whether a slow response counts ([`Pace::recent_stalls`]).
 
 use std::time::Duration;
 
@@ -28,6 +29,10 @@ const WAKEUP_TOLERANCE: Duration = Duration::from_millis(10);
 const SAMPLES: u32 = 64;
 /// Limits the effect of a check during which the process was suspended.
 const SAMPLE_MAX: Duration = Duration::from_millis(250);
+/// The time in which the sum of recent stalls halves.
+const RECENT_HALF_LIFE: Duration = Duration::from_secs(2);
+/// Limits how long a suspension remains in that sum.
+const RECENT_MAX: Duration = Duration::from_secs(4);
 
 /// The rate limit of all schedulers whose checks share the same threads.
 #[derive(Debug, Default)]
@@ -39,6 +44,8 @@ pub struct Pace {
     /// The stalls since the last finished check, and the end of the latest.
     new_stall: Duration,
     stalled_until: Duration,
+    /// The value of [`Self::recent_stalls`] at that end.
+    recent_stalls: Duration,
     late_at: Option<Duration>,
     next_start: Duration,
 }
@@ -53,9 +60,22 @@ impl Pace {
     pub fn record_wakeup(&mut self, due: Duration, now: Duration) {
         if now > due + WAKEUP_TOLERANCE {
             // All schedulers observe the same stall.
-            self.new_stall += now.saturating_sub(due.max(self.stalled_until));
+            let stall = now.saturating_sub(due.max(self.stalled_until));
+            self.new_stall += stall;
+            self.recent_stalls = (self.recent_stalls(now) + stall).min(RECENT_MAX);
             self.stalled_until = now;
         }
+    }
+
+    /// The sum of the stalls, each of which fades.
+    ///
+    /// A CPU quota stops the process for most of every 100 ms. That is too short for the timers of a check
+    /// to detect, but it adds to the response time at every round trip. A scheduler has no timer in some of
+    /// these periods, so the sum also covers the seconds before a check.
+    #[must_use]
+    pub fn recent_stalls(&self, now: Duration) -> Duration {
+        let age = now.saturating_sub(self.stalled_until);
+        fade(self.recent_stalls, age, RECENT_HALF_LIFE)
     }
 
     /// Records a finished check, which occupied one of `threads` threads for `busy`.
@@ -102,11 +122,12 @@ impl Pace {
 
     fn spacing(&self, now: Duration) -> Duration {
         self.late_at.map_or_default(|at| {
-            let age = now.saturating_sub(at).div_duration_f32(HALF_LIFE);
-            self.stall
-                .mul_f32(STALL_SHARE)
-                .max(self.cost * INITIAL_FACTOR)
-                .div_f32(age.exp2())
+            let initial = (self.cost * INITIAL_FACTOR).max(self.stall.mul_f32(STALL_SHARE));
+            fade(initial, now.saturating_sub(at), HALF_LIFE)
         })
     }
+}
+
+fn fade(value: Duration, age: Duration, half_life: Duration) -> Duration {
+    value.mul_f32((-age.div_duration_f32(half_life)).exp2())
 }
