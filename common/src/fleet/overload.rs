@@ -10,8 +10,8 @@ use super::system::Cause;
 /// All agents share one incident, because a large outage overloads them together.
 pub const ABOUT: &str = "agents";
 /// The hint for operators.
-pub const REMEDY: &str = "add CPUs, or raise the open file limit (`ulimit -Hn`), the memory limit or, \
-    if it is set, `--checks` (for scripts, `--max-scripts`); shorter timeouts also help";
+pub const REMEDY: &str = "add CPU time or memory, raise the open file limit (`ulimit -Hn`), or raise \
+    `--checks` if it is set (for scripts, `--max-scripts`); shorter timeouts also help";
 
 /// The cause for these agents, given by name. `None` if there are none.
 #[must_use]
