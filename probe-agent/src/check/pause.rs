@@ -66,7 +66,7 @@ impl Stall {
 }
 
 /// Runs a future until it completes or the deadline passes. A timer that is more than
-/// `stall_threshold` late counts as a stall. At half of that, the agent already starts fewer checks.
+/// `stall_threshold` late counts as a stall. At half of that, it already counts for the pace.
 pub(super) async fn until<F: Future + ?Sized>(
     deadline: Instant,
     stall_threshold: Duration,

@@ -95,7 +95,7 @@ async fn workers_start_at_saturation_and_are_used_until_the_load_falls() {
 }
 
 #[tokio::test]
-async fn a_late_timer_limits_starts_and_workers_start_once_checks_wait() {
+async fn late_timers_limit_starts_and_workers_start_once_checks_wait() {
     let mut fixture = Fixture::new(1, 2);
     fixture.run(10, 60_000);
     let (clock, pace) = (
@@ -104,6 +104,7 @@ async fn a_late_timer_limits_starts_and_workers_start_once_checks_wait() {
     );
     let now = clock.monotonic();
     let (_, load) = fixture.balancer.select(now);
+    pace.lock().record_late_timer(now - Duration::from_secs(1));
     load.measure(&clock, pin!(async { record_late_timer() }))
         .await;
     assert_eq!(pace.lock().allowance(now), 2);
@@ -122,8 +123,10 @@ async fn a_throttled_agent_starts_no_workers() {
             .record_wakeup(due, due + Duration::from_millis(95));
         pace.lock().record_cost(Duration::from_millis(5), 1);
     }
+    let later = now + Duration::from_secs(1);
     pace.lock().record_late_timer(now);
-    pace.lock().record_starts(1000, now);
+    pace.lock().record_late_timer(later);
+    pace.lock().record_starts(1000, later);
     assert_eq!(pace.lock().allowance(now), 0);
     assert!(!fixture.uses_workers().await);
 }

@@ -3,8 +3,8 @@
 //! Permits are sized for checks that hang, so they do not protect the CPU. If every due check started,
 //! the run queue would grow until all timers fire late, and all results would be discarded.
 //!
-//! After a late timer, starts are spaced by a multiple of the measured cost of a check. That limit then
-//! fades, until timers are late again. An agent without late timers is never limited.
+//! While timers keep firing late, starts are spaced by a multiple of the measured cost of a check. That limit
+//! then fades, until timers are late again. An agent without such a series of late timers is never limited.
 //!
 //! A CPU quota usually throttles the process while it waits for I/O, which no check measures. The spacing
 //! is therefore also at least a share of the time per check for which the scheduler woke up late.
@@ -21,6 +21,10 @@ const INITIAL_FACTOR: u32 = 3;
 const STALL_SHARE: f32 = 2.0 / 3.0;
 /// The time in which the spacing halves.
 const HALF_LIFE: Duration = Duration::from_secs(15);
+/// A shorter series of late timers comes from a single stall, after which a busy agent needs all of its time.
+const SERIES_MIN: Duration = Duration::from_secs(1);
+/// A series ends after this time without a late timer.
+const SERIES_GAP: Duration = Duration::from_secs(5);
 /// Starts that were not used within this time expire.
 const BURST: Duration = Duration::from_millis(50);
 /// A wakeup that is later than this was delayed by more than the resolution of timers.
@@ -46,14 +50,22 @@ pub struct Pace {
     stalled_until: Duration,
     /// The value of [`Self::recent_stalls`] at that end.
     recent_stalls: Duration,
+    /// The first timer of the latest series.
+    late_since: Option<Duration>,
+    /// The latest timer that renewed the limit.
     late_at: Option<Duration>,
     next_start: Duration,
 }
 
 impl Pace {
     /// Records that the timer of a check fired late.
-    pub const fn record_late_timer(&mut self, now: Duration) {
-        self.late_at = Some(now);
+    pub fn record_late_timer(&mut self, now: Duration) {
+        let previous = self.late_at.max(self.late_since);
+        if previous.is_none_or(|at| now > at + SERIES_GAP) {
+            self.late_since = Some(now);
+        } else if self.late_since.is_some_and(|at| now >= at + SERIES_MIN) {
+            self.late_at = Some(now);
+        }
     }
 
     /// Records that a scheduler, which was to wake up by `due`, did so now.

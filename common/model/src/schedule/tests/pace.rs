@@ -17,6 +17,12 @@ fn pace_with_cost(cost: Duration) -> Pace {
     pace
 }
 
+/// Records the shortest series of late timers that limits the starts.
+fn record_late_series(pace: &mut Pace, end: Duration) {
+    pace.record_late_timer(end - secs(1));
+    pace.record_late_timer(end);
+}
+
 /// The number of starts in one second of unlimited demand.
 fn rate(pace: &mut Pace, from: Duration) -> u32 {
     let steps = (0..=1000).map(|step| from + millis(step));
@@ -82,7 +88,7 @@ fn stalls_between_checks_limit_the_starts_to_half_as_many_again_as_finish() {
         (0..2).for_each(|_| pace.record_cost(millis(1), 1));
     }
     assert_eq!(pace.allowance(secs(50)), u32::MAX);
-    pace.record_late_timer(secs(50));
+    record_late_series(&mut pace, secs(50));
     assert_matches!(rate(&mut pace, secs(50)), 30..=33);
     assert!(pace.is_throttled());
     (0..400).for_each(|_| pace.record_cost(millis(1), 1));
@@ -93,7 +99,7 @@ fn stalls_between_checks_limit_the_starts_to_half_as_many_again_as_finish() {
 fn one_long_stall_barely_limits_the_starts() {
     let mut pace = Pace::default();
     pace.record_wakeup(secs(1), secs(60));
-    pace.record_late_timer(secs(60));
+    record_late_series(&mut pace, secs(60));
     pace.record_cost(millis(1), 1);
     assert!(rate(&mut pace, secs(60)) > 250);
 }
@@ -106,9 +112,19 @@ fn starts_are_unlimited_without_a_late_timer() {
 }
 
 #[test]
-fn a_late_timer_spaces_starts_by_their_cost_until_the_limit_fades() {
+fn separate_stalls_do_not_limit_the_starts() {
+    let mut pace = pace_with_cost(COST);
+    for stall in (1..100).map(|n| secs(6 * n)) {
+        // A stall delays the timers of all running checks.
+        (0..500).for_each(|n| pace.record_late_timer(stall + millis(n)));
+        assert_eq!(pace.allowance(stall + millis(500)), u32::MAX);
+    }
+}
+
+#[test]
+fn late_timers_space_starts_by_their_cost_until_the_limit_fades() {
     let mut pace = pace_with_cost(millis(1));
-    pace.record_late_timer(secs(100));
+    record_late_series(&mut pace, secs(100));
     assert_eq!(pace.allowance(secs(100)), 17);
     for (age, expected) in [(0, 330..350), (15, 660..700), (45, 2650..2800)] {
         let rate = rate(&mut pace, secs(100 + age));
@@ -121,7 +137,7 @@ fn a_late_timer_spaces_starts_by_their_cost_until_the_limit_fades() {
 fn a_suspension_during_one_check_hardly_raises_the_cost() {
     let mut pace = pace_with_cost(millis(1));
     pace.record_cost(secs(3600), 1);
-    pace.record_late_timer(secs(100));
+    record_late_series(&mut pace, secs(100));
     assert!(rate(&mut pace, secs(100)) > 60);
 }
 
