@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::command_line::ok;
+use vigilmon_tests::programs::Build;
 use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, REGIONS, Up};
@@ -82,9 +83,11 @@ pub(crate) fn print() {
     let first: Vec<_> = small.chain([(largest, 1)]).collect();
     let mut rows = Vec::new();
     for batch in [first, vec![(wide, 1), (wide, 3)]] {
-        let start = |(situation, regions)| thread::spawn(move || run(situation, regions));
-        let running: Vec<_> = batch.into_iter().map(start).collect();
-        rows.extend(running.into_iter().map(|it| it.join().ok()));
+        for build in Build::compared() {
+            let start = |&(it, regions)| thread::spawn(move || run(build, it, regions));
+            let running: Vec<_> = batch.iter().map(start).collect();
+            rows.extend(running.into_iter().map(|it| it.join().ok()));
+        }
     }
 
     // Other benchmarks can print at the same time.
@@ -93,7 +96,7 @@ pub(crate) fn print() {
         "\noutage: goals are 1.00x (2.00x for the unrelated one with 256 fds), 98% of checks, 0 unknown, 200 MB:"
     );
     println!(
-        "  situation          regions promise reported        last   unrelated checks unknown overload  peak"
+        "     build situation          regions promise reported        last   unrelated checks unknown overload  peak"
     );
     for row in &rows {
         println!("  {}", row.as_deref().unwrap_or("FAILED"));
@@ -101,14 +104,15 @@ pub(crate) fn print() {
     assert!(rows.iter().all(Option::is_some), "a situation failed");
 }
 
-fn start(setup: Setup, regions: &[&str]) -> (Up, Vec<Agent>) {
+fn start(build: Build, setup: Setup, regions: &[&str]) -> (Up, Vec<Agent>) {
     let options = Options::new().args(&["--regions", &regions.join(",")]);
     let limit = ["prlimit", "--nofile=256:256", "--"].map(OsString::from);
-    let up = Up::start(&match setup {
+    let options = match setup {
         Setup::Up => options,
         Setup::FewDescriptors => options.within(&limit),
         Setup::SeparateAgents => Options::coordinator(),
-    });
+    };
+    let up = Up::start(&options.build(build));
     let separate = regions.iter().filter(|_| setup == Setup::SeparateAgents);
     let agents = separate.map(|region| Agent::start(&up, region)).collect();
     (up, agents)
@@ -143,12 +147,12 @@ fn add_monitors(up: &Up, situation: Situation, hosts: &Hosts) {
 }
 
 /// Returns a row of the table.
-fn run(situation: Situation, regions: usize) -> String {
+fn run(build: Build, situation: Situation, regions: usize) -> String {
     let (hosts, receiver) = (
         Hosts::start(situation.hosts + 1, situation.response_time),
         Receiver::start(),
     );
-    let (mut up, mut agents) = start(situation.setup, &REGIONS[..regions]);
+    let (mut up, mut agents) = start(build, situation.setup, &REGIONS[..regions]);
     ok(
         &up.cli(),
         &format!(
@@ -195,7 +199,7 @@ fn run(situation: Situation, regions: usize) -> String {
         .any(|it| it.body["data"]["reason"]["code"] == "agent_overload");
     let process = agents.first_mut().map_or(up.process(), Agent::process).id();
     format!(
-        "{:18} {regions:7} {promise:5} s {:8} {:>11} {:>11} {checks:>6} {unknown:7} {:>8} {:3.0} MB",
+        "{build:>8} {:18} {regions:7} {promise:5} s {:8} {:>11} {:>11} {checks:>6} {unknown:7} {:>8} {:3.0} MB",
         situation.name,
         alerts("hanging").count(),
         latest("hanging", began),
