@@ -34,7 +34,8 @@ const FAILING: usize = 10;
 /// One in this many monitors has a latency limit, which throttling alone would exceed.
 const LIMITED: usize = 50;
 const SETTLE: Duration = Duration::from_secs(60);
-const SPAN: Duration = Duration::from_secs(210);
+/// Long enough for every monitor to have a turn at the highest load.
+const SPAN: Duration = Duration::from_secs(330);
 /// Longer than a check that is still running, and the delivery of its result.
 const DRAIN: Duration = Duration::from_secs(20);
 
@@ -72,7 +73,7 @@ const UP_VM: Setup = Setup {
     ..UP
 };
 
-/// Setups that run concurrently, each at these intended multiples of its capacity. The first is the
+/// Setups that run concurrently, each at these intended multiples of its capacity. The first load is the
 /// reference. More than eight installations would saturate the target.
 const ROUNDS: [([Setup; 2], &[f64]); 2] = [
     ([AGENT, UP], &[1.0, 1.3, 2.0, 3.5]),
@@ -117,9 +118,9 @@ fn print_setup(build: Build, setup: Setup, loads: &[f64], site: &HttpsSite) {
         rows.map(|row| row.expect("the situation completes"))
             .collect()
     });
-    let needed_cores = rows[0].used_cores / rows[0].useful;
+    let reference_cores = rows[0].used_cores / rows[0].useful;
     let lines = rows.iter().map(|row| {
-        let load = needed_cores / row.cores;
+        let load = reference_cores / row.cores;
         format!(
             "  {build:>8} {:21} {load:4.1} {:5.1}% {:5.0}% {}",
             setup.name,
@@ -187,7 +188,7 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> Row {
 
     let cores = needed_cores(&up, process, &quota) / load;
     // Until now, the busy target could really exceed the latency limits.
-    let down_before = metrics::failed_checks(&up);
+    let (down_before, limited_at) = (metrics::failed_checks(&up), Instant::now());
     quota.set(cores);
     thread::sleep(SETTLE);
 
@@ -222,7 +223,7 @@ fn run(build: Build, setup: Setup, load: f64, site: &HttpsSite) -> Row {
     quota.set(setup.cpus);
     let alerts = format!(
         "{:5} {:>14} {:>14}",
-        down.saturating_sub(correct_down_results(&up)),
+        down.saturating_sub(correct_down_results(&up, limited_at)),
         paged("erring"),
         paged("hanging"),
     );
@@ -252,10 +253,11 @@ fn monitor_name(n: usize) -> String {
     format!("{prefix}-{n}")
 }
 
-/// The down results of the monitors whose targets failed.
-fn correct_down_results(up: &Up) -> u64 {
+/// The down results since this time of the monitors whose targets failed.
+fn correct_down_results(up: &Up, since: Instant) -> u64 {
     let of_failing = (0..2 * FAILING).flat_map(|n| {
-        let list = format!("monitor results {} --since 1h", monitor_name(n));
+        let seconds = since.elapsed().as_secs();
+        let list = format!("monitor results {} --since {seconds}s", monitor_name(n));
         up.cli().rows(&words(&list))
     });
     of_failing.filter(|it| it["outcome"] == "down").count() as u64
