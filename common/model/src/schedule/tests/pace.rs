@@ -220,8 +220,9 @@ fn requests_for_monitors_that_are_behind_do_not_displace_a_confirmation_check() 
     world.advance(HANG);
     world.starts.clear();
     // The backstop requests every monitor that has waited for long.
-    world.pace = pace_with_cost(COST * 10);
-    world.advance(EVERY + secs(5));
+    (0..1000).for_each(|_| world.pace.record_cost(COST * 10, 1));
+    // After a late turn, a monitor's next check is due within this time.
+    world.advance(EVERY * 3 / 2);
     let behind = Vec::from_iter(unchecked(&world).into_iter().filter(|&n| n != 0));
     assert!(behind.len() > 20, "{behind:?}");
     world.starts.clear();
