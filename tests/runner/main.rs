@@ -50,7 +50,7 @@ struct Flags {
     /// Print only the tests that fail
     #[arg(long, short)]
     quiet: bool,
-    /// Maximum number of concurrent tests
+    /// Maximum number of concurrent tests; short tests are also limited to four per CPU
     #[arg(long, default_value = "12")]
     test_threads: NonZeroUsize,
 }

@@ -1,6 +1,7 @@
 //! Runs the selected tests concurrently and reports their results.
 
 use std::cmp::Reverse;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -19,6 +20,9 @@ const COSTLIEST_SHOWN: usize = 20;
 const MEASURE: &str = r#"file=$1; shift; "$@"; status=$?; times >"$file"; exit $status"#;
 /// A test that runs this long is reported, in case it hangs.
 const SLOW: Duration = Duration::from_secs(300);
+/// More tests only delay each other, until targets time out and agents discard slow responses.
+/// The early tests are exempt, because they mostly wait.
+const TESTS_PER_CPU: usize = 4;
 
 /// One run of one test.
 pub(crate) struct Job<'a> {
@@ -37,7 +41,6 @@ struct Phase {
 impl Phase {
     fn concurrency(&self) -> usize {
         match (self.in_browser, self.is_timed) {
-            // These tests mostly wait.
             (false, false) => usize::MAX,
             (false, true) => 8,
             (true, false) => 3,
@@ -58,16 +61,24 @@ pub(crate) fn run(mut jobs: Vec<Job>, flags: &Flags) -> bool {
     println!("running {} tests", jobs.len());
     let uses_postgres = jobs.iter().any(|job| job.store == Store::POSTGRES);
     let postgres = uses_postgres.then(database::start_server);
-    jobs.sort_by_key(|job| (job.phase(), job.row.schedule));
+    // A fixed shuffle separates the tests of a module, which are often all costly.
+    let position = |job: &Job| BuildHasherDefault::<DefaultHasher>::new().hash_one(job.to_string());
+    jobs.sort_by_cached_key(|job| (job.phase(), job.row.schedule, position(job)));
+    let cpus = thread::available_parallelism().expect("the number of CPUs is known");
     let outcomes = Mutex::new(Vec::new());
     for phase in jobs.chunk_by(|a, b| a.phase() == b.phase()) {
-        let queue = Mutex::new(phase.iter());
-        let next = || queue.lock().unwrap().next();
+        let queue = Mutex::new(phase.iter().peekable());
+        let next = |worker: usize| {
+            let has_cpu = worker < TESTS_PER_CPU * cpus.get();
+            let mut queue = queue.lock().unwrap();
+            queue.next_if(|job| has_cpu || job.row.schedule == Schedule::Early)
+        };
+        let (outcomes, postgres) = (&outcomes, postgres.as_ref());
         thread::scope(|scope| {
-            for _ in 0..phase[0].phase().concurrency().min(flags.test_threads.get()) {
-                scope.spawn(|| {
-                    while let Some(job) = next() {
-                        let outcome = job.run(flags, postgres.as_ref());
+            for worker in 0..phase[0].phase().concurrency().min(flags.test_threads.get()) {
+                scope.spawn(move || {
+                    while let Some(job) = next(worker) {
+                        let outcome = job.run(flags, postgres);
                         outcomes.lock().unwrap().push(outcome);
                     }
                 });
