@@ -206,13 +206,13 @@ fn the_documented_deployment_check_fails_for_one_region_and_holds_the_alert() {
 fn a_held_warning_is_sent_only_if_it_still_applies() {
     let (fixture, slow) = (Fixture::with_email(), Target::start());
     slow.behave(Behaviour {
-        after: std::time::Duration::from_millis(100),
+        after: std::time::Duration::from_secs(1),
         ..Behaviour::healthy()
     });
     fixture.cli.ok(&words("maintenance add quiet --for 1h"));
     for name in ["slow", "paused"] {
         fixture.cli.ok(&words(&format!(
-            "monitor add {name} --http {} --every 1s --timeout 1s --degraded-latency 50ms",
+            "monitor add {name} --http {} --every 2s --timeout 2s --degraded-latency 50ms",
             slow.url()
         )));
         fixture.wait_for_status(name, "degraded");

@@ -220,7 +220,7 @@ fn a_much_slower_response_reaches_the_channel_of_a_slow_one() {
     );
     let silence = cli.json(&words("silence add --severity warning,info --for 1h"));
     let flags = "--every 2s --timeout 2s --degraded-latency 100ms,900ms";
-    respond_after(200);
+    respond_after(500);
     ok(
         cli,
         &format!("monitor add shop --http {} {flags}", target.url()),

@@ -192,11 +192,11 @@ fn payloads_have_the_documented_shape() {
 
     let slow = Target::start();
     slow.behave(Behaviour {
-        after: Duration::from_millis(50),
+        after: Duration::from_secs(1),
         ..Behaviour::healthy()
     });
     let labelled = ["--label", "team=web", "--degraded-latency", "20ms"];
-    let add = ["monitor", "add", "slow", "--every", "1s", "--http"];
+    let add = ["monitor", "add", "slow", "--every", "2s", "--http"];
     fixture
         .cli
         .ok(&[&add[..], &[&slow.url()], &labelled].concat());

@@ -81,7 +81,7 @@ fn wait_for_statuses(up: &Up, statuses: [u8; 7]) -> Value {
 fn kuma_documents_show_every_state_and_the_open_notices() {
     let (up, site) = (start(&Options::new()), Target::start());
     site.behave(Behaviour {
-        after: std::time::Duration::from_millis(100),
+        after: std::time::Duration::from_secs(1),
         ..Behaviour::healthy()
     });
     let url = site.url();
