@@ -75,7 +75,7 @@ fn a_new_standby_checks_the_regions_of_the_leader_that_it_replaces() {
     let site = add_site(&first.cli(), "site", "local");
     let tenant = add_project(&first.cli(), "acme", "");
     let tenant = first.cli().env("VIGILMON_TOKEN", &tenant);
-    let label = ["--region", "lab", "--label", "vigilmon up"];
+    let label = ["--region", "garage", "--label", "vigilmon up"];
     tenant.ok(&[&["agent", "token", "add"][..], &label].concat());
 
     let mut second = Up::start(&installation.options(&[]));
@@ -84,7 +84,7 @@ fn a_new_standby_checks_the_regions_of_the_leader_that_it_replaces() {
     assert_eq!(regions(&second.cli()), ["local"]);
     let log = second.process().log();
     assert!(log.contains("Regions        local"), "{log}");
-    assert!(!log.contains("lab"), "{log}");
+    assert!(!log.contains("garage"), "{log}");
 }
 
 #[test]
