@@ -5,7 +5,7 @@
 use super::{FILTER_BITS, LabelPattern, LabelValue, Pattern, pairs};
 use crate::assertion::pattern_cost;
 
-/// The [cost](pattern_cost) of case folding up to which the unindexed expressions are also compiled together.
+/// The [cost](pattern_cost()) of case folding up to which the unindexed expressions are also compiled together.
 const FOLDING_MAX: usize = 32;
 
 /// An index of expressions.
