@@ -33,18 +33,20 @@ pub(crate) struct Job<'a> {
 
 /// A phase starts when the previous one has finished.
 #[derive(Eq, Ord, PartialEq, PartialOrd)]
-struct Phase {
-    in_browser: bool,
-    is_timed: bool,
+enum Phase {
+    Shared,
+    Timed,
+    Browser,
+    Alone,
 }
 
 impl Phase {
     fn concurrency(&self) -> usize {
-        match (self.in_browser, self.is_timed) {
-            (false, false) => usize::MAX,
-            (false, true) => 8,
-            (true, false) => 3,
-            (true, true) => 1,
+        match self {
+            Self::Shared => usize::MAX,
+            Self::Timed => 8,
+            Self::Browser => 3,
+            Self::Alone => 1,
         }
     }
 }
@@ -120,9 +122,11 @@ impl Job<'_> {
     }
 
     fn phase(&self) -> Phase {
-        Phase {
-            in_browser: self.name.starts_with(BROWSER),
-            is_timed: self.row.schedule == Schedule::Timed,
+        match self.row.schedule {
+            Schedule::Alone => Phase::Alone,
+            Schedule::Timed => Phase::Timed,
+            _ if self.name.starts_with(BROWSER) => Phase::Browser,
+            _ => Phase::Shared,
         }
     }
 

@@ -21,6 +21,7 @@ pub(crate) enum Schedule {
     Early,
     Normal,
     Timed,
+    Alone,
 }
 
 /// The coordinator's store and number of shard owners in one run of a test.
