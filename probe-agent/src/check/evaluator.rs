@@ -91,9 +91,17 @@ mod tests {
         drop(finish);
         assert_eq!(second.run(|| 1).await.unwrap(), 1);
         assert!(second.excluded() > Duration::ZERO);
+    }
 
-        drop(second);
+    #[test]
+    fn a_new_project_removes_the_permits_of_projects_without_checks() {
+        let mut tenants = Tenants::default();
+        let (_running, finished) = (tenants.evaluator(1), tenants.evaluator(2));
+        drop(finished);
         tenants.evaluator(3);
-        assert_eq!(tenants.0.len(), 1);
+        assert_eq!(
+            [1, 2, 3].map(|project| tenants.0.contains_key(&project)),
+            [true, false, true]
+        );
     }
 }
