@@ -82,10 +82,13 @@ fn main() -> ExitCode {
     let mut jobs = Vec::new();
     for name in &tests {
         let row = table.row(name).expect("the table was validated");
-        let stores = row.stores.runs(flags.all_stores).iter();
-        jobs.extend(stores.map(|&store| Job { name, row, store }));
+        jobs.extend(row.runs(flags.all_stores).into_iter().map(|run| Job {
+            name,
+            schedule: row.schedule,
+            run,
+        }));
     }
-    jobs.retain(|job| flags.selects(job.name, job.level()));
+    jobs.retain(|job| flags.selects(job.name, job.run.level));
     if flags.list {
         jobs.iter().for_each(|job| println!("{job}"));
     } else if !schedule::run(jobs, &flags) {

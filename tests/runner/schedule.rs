@@ -12,10 +12,10 @@ use tempfile::NamedTempFile;
 use vigilmon_tests::postgres::Postgres;
 use vigilmon_tests::{database, programs};
 
-use crate::table::{Level, Row, Schedule, Store};
+use crate::table::{Level, Run, Schedule, Store};
 use crate::{BROWSER, Flags};
 
-const COSTLIEST_SHOWN: usize = 20;
+const COSTLIEST_SHOWN: usize = 60;
 /// Runs a command, writes the output of `times` to the file `$1`, and exits with the command's status.
 const MEASURE: &str = r#"file=$1; shift; "$@"; status=$?; times >"$file"; exit $status"#;
 /// A test that runs this long is reported, in case it hangs.
@@ -27,8 +27,8 @@ const TESTS_PER_CPU: usize = 4;
 /// One run of one test.
 pub(crate) struct Job<'a> {
     pub(crate) name: &'a str,
-    pub(crate) row: &'a Row,
-    pub(crate) store: Store,
+    pub(crate) schedule: Schedule,
+    pub(crate) run: Run,
 }
 
 /// A phase starts when the previous one has finished.
@@ -61,11 +61,11 @@ struct Outcome {
 /// Returns whether all tests passed.
 pub(crate) fn run(mut jobs: Vec<Job>, flags: &Flags) -> bool {
     println!("running {} tests", jobs.len());
-    let uses_postgres = jobs.iter().any(|job| job.store == Store::POSTGRES);
+    let uses_postgres = jobs.iter().any(|job| job.run.store == Store::Postgres);
     let postgres = uses_postgres.then(database::start_server);
     // A fixed shuffle separates the tests of a module, which are often all costly.
     let position = |job: &Job| BuildHasherDefault::<DefaultHasher>::new().hash_one(job.to_string());
-    jobs.sort_by_cached_key(|job| (job.phase(), job.row.schedule, position(job)));
+    jobs.sort_by_cached_key(|job| (job.phase(), job.schedule, position(job)));
     let cpus = thread::available_parallelism().expect("the number of CPUs is known");
     let outcomes = Mutex::new(Vec::new());
     for phase in jobs.chunk_by(|a, b| a.phase() == b.phase()) {
@@ -73,14 +73,14 @@ pub(crate) fn run(mut jobs: Vec<Job>, flags: &Flags) -> bool {
         let next = |worker: usize| {
             let has_cpu = worker < TESTS_PER_CPU * cpus.get();
             let mut queue = queue.lock().unwrap();
-            queue.next_if(|job| has_cpu || job.row.schedule == Schedule::Early)
+            queue.next_if(|job| has_cpu || job.schedule == Schedule::Early)
         };
         let (outcomes, postgres) = (&outcomes, postgres.as_ref());
         thread::scope(|scope| {
             for worker in 0..phase[0].phase().concurrency().min(flags.test_threads.get()) {
                 scope.spawn(move || {
                     while let Some(job) = next(worker) {
-                        let outcome = job.run(flags, postgres);
+                        let outcome = job.execute(flags, postgres);
                         outcomes.lock().unwrap().push(outcome);
                     }
                 });
@@ -114,15 +114,8 @@ fn report(mut outcomes: Vec<Outcome>, flags: &Flags) -> bool {
 }
 
 impl Job<'_> {
-    pub(crate) fn level(&self) -> Level {
-        match self.store {
-            Store::POSTGRES => Level::Full,
-            _ => self.row.level,
-        }
-    }
-
     fn phase(&self) -> Phase {
-        match self.row.schedule {
+        match self.schedule {
             Schedule::Alone => Phase::Alone,
             Schedule::Timed => Phase::Timed,
             _ if self.name.starts_with(BROWSER) => Phase::Browser,
@@ -130,10 +123,14 @@ impl Job<'_> {
         }
     }
 
-    fn run(&self, flags: &Flags, postgres: Option<&Postgres>) -> Outcome {
+    fn execute(&self, flags: &Flags, postgres: Option<&Postgres>) -> Outcome {
         let (executable, name) = match self.name.strip_prefix(BROWSER) {
             Some(name) => (&flags.web, name),
             None => (&flags.e2e, self.name),
+        };
+        let store = match self.run.store {
+            Store::Embedded => "embedded",
+            Store::Postgres => "postgres",
         };
         // Reading from a pipe would also wait for any process that the test leaves behind.
         let log = NamedTempFile::new().expect("a temporary file can be created");
@@ -147,10 +144,10 @@ impl Job<'_> {
         // With only one thread, the test would not run in a thread that has its name.
         command
             .args(["--exact", name, "--no-capture", "--test-threads=2"])
-            .env("VIGILMON_TEST_STORE", self.store.name)
-            .env("VIGILMON_TEST_OWNERS", self.store.owners)
+            .env("VIGILMON_TEST_STORE", store)
+            .env("VIGILMON_TEST_OWNERS", self.run.owners.to_string())
             .envs(postgres.map(|server| (database::SHARED_PORT, server.port().to_string())))
-            .envs((self.level() == Level::Quick).then_some((programs::QUICK, "1")))
+            .envs((self.run.level == Level::Quick).then_some((programs::QUICK, "1")))
             .current_dir(programs::tests())
             .stdin(Stdio::null())
             .stdout(stream())
@@ -204,9 +201,9 @@ fn children_cpu_time(times: &str) -> Option<Duration> {
 
 impl fmt::Display for Job<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.store {
-            Store::POSTGRES => write!(f, "{} [postgres]", self.name),
-            _ => f.write_str(self.name),
+        match self.run.store {
+            Store::Embedded => f.write_str(self.name),
+            Store::Postgres => write!(f, "{} [postgres]", self.name),
         }
     }
 }

@@ -2,14 +2,15 @@
 
 use clap::ValueEnum;
 
-#[derive(Clone, Copy, PartialEq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 pub(crate) enum Level {
     Quick,
-    Full,
+    Ci,
+    Release,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-pub(crate) enum Stores {
+enum Stores {
     Both,
     Either,
     Own,
@@ -24,46 +25,50 @@ pub(crate) enum Schedule {
     Alone,
 }
 
-/// The coordinator's store and number of shard owners in one run of a test.
-#[derive(Clone, Copy, PartialEq)]
-pub(crate) struct Store {
-    pub(crate) name: &'static str,
-    pub(crate) owners: &'static str,
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Store {
+    Embedded,
+    Postgres,
 }
 
-impl Store {
-    pub(crate) const POSTGRES: Self = Self {
-        name: "postgres",
-        owners: "2",
-    };
-    const EMBEDDED: Self = Self {
-        name: "embedded",
-        owners: "1",
-    };
-    const SHARDED: Self = Self {
-        name: "embedded",
-        owners: "2",
-    };
-}
-
-impl Stores {
-    pub(crate) fn runs(self, all_stores: bool) -> &'static [Store] {
-        match (self, all_stores) {
-            (Self::Both, _) | (Self::Either, true) => &[Store::EMBEDDED, Store::POSTGRES],
-            (Self::Either, false) => &[Store::SHARDED],
-            (Self::Own, _) => &[Store::EMBEDDED],
-        }
-    }
+/// One run of a test.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Run {
+    pub(crate) level: Level,
+    pub(crate) store: Store,
+    /// The coordinator's number of shard owners.
+    pub(crate) owners: u8,
 }
 
 pub(crate) struct Row {
-    pub(crate) level: Level,
-    pub(crate) stores: Stores,
+    level: Level,
+    stores: Stores,
     pub(crate) schedule: Schedule,
     path: &'static str,
 }
 
 impl Row {
+    /// The runs of each test of this row. `all_stores` only adds runs, so the levels partition them.
+    pub(crate) fn runs(&self, all_stores: bool) -> Vec<Run> {
+        let embedded = |owners| Run {
+            level: self.level,
+            store: Store::Embedded,
+            owners,
+        };
+        let postgres = |level, owners| Run {
+            level,
+            store: Store::Postgres,
+            owners,
+        };
+        match (self.stores, self.level) {
+            (Stores::Both, Level::Quick) => vec![embedded(1), postgres(Level::Ci, 2)],
+            (Stores::Both, _) => vec![embedded(1), postgres(Level::Release, 2)],
+            (Stores::Either, _) if all_stores => vec![embedded(2), postgres(Level::Release, 1)],
+            (Stores::Either, _) => vec![embedded(2)],
+            (Stores::Own, _) => vec![embedded(1)],
+        }
+    }
+
     fn parse(line: &'static str) -> Result<Self, String> {
         let [level, stores, schedule, path] = line.split_whitespace().collect::<Vec<_>>()[..]
         else {
@@ -127,20 +132,51 @@ mod tests {
     #[test]
     fn the_most_specific_row_applies() {
         let tests = ["a::b::one", "a::b::one_more"].map(String::from);
-        let text = "quick own normal a::b::one\nfull own normal a::b";
+        let text = "quick own normal a::b::one\nci own normal a::b";
         let table = Table::parse(text, &tests).unwrap();
         let levels = tests.map(|test| table.row(&test).unwrap().level);
-        assert!(levels == [Level::Quick, Level::Full]);
+        assert_eq!(levels, [Level::Quick, Level::Ci]);
+    }
+
+    #[test]
+    fn ci_repeats_only_the_quick_tests_of_both_stores_on_postgres() {
+        for (line, expected) in [
+            ("quick both normal a", Some(Level::Ci)),
+            ("ci both normal a", Some(Level::Release)),
+            ("release both normal a", Some(Level::Release)),
+            ("quick either normal a", Some(Level::Release)),
+            ("ci either normal a", Some(Level::Release)),
+            ("quick own normal a", None),
+        ] {
+            let runs = Row::parse(line).unwrap().runs(true);
+            let repeat = runs.iter().find(|run| run.store == Store::Postgres);
+            assert_eq!(repeat.map(|run| run.level), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn all_stores_adds_only_release_runs_and_changes_no_other() {
+        for line in [
+            "quick both normal a",
+            "quick either normal a",
+            "ci either normal a",
+            "ci own normal a",
+        ] {
+            let row = Row::parse(line).unwrap();
+            let mut runs = row.runs(true);
+            runs.retain(|run| run.level != Level::Release);
+            assert_eq!(runs, row.runs(false), "{line}");
+        }
     }
 
     #[test]
     fn all_problems_are_reported_together() {
         let tests = ["a::mailings::one".to_owned()];
-        let text = "full own normal a::mail\nfull own a::b";
+        let text = "ci own normal a::mail\nci own a::b";
         assert_eq!(
             Table::parse(text, &tests).err().unwrap(),
             [
-                "`full own a::b`: expected LEVEL STORES SCHEDULE PATH",
+                "`ci own a::b`: expected LEVEL STORES SCHEDULE PATH",
                 "a::mailings::one has no row; add one for its module",
                 "no test uses the row a::mail; correct or remove it",
             ]

@@ -23,6 +23,10 @@ end_step() {
 
 # step NAME COMMAND...: the first failure ends the run.
 step() {
+    if ((list)) && [[ $2 != @(build|unit_tests|e2e_tests) ]]; then
+        printf '\n==> %s\n' "$1"
+        return
+    fi
     if [[ $background_pid ]] && ! kill -0 "$background_pid" 2>/dev/null; then wait_for_background; fi
     read_cpu
     current=$1 started=$SECONDS cpu_before=$cpu

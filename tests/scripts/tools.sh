@@ -11,7 +11,8 @@ declare -A system_tools=(
         imap=dovecot-imapd pop3=dovecot-pop3d mosquitto
         sshd=openssh-server postfix openssl curl jq ip=iproute2 groff=groff-base chromium chromedriver=chromium-driver
         systemd-analyze=systemd crontab=cron squid check_disk=monitoring-plugins-basic conntrack
-        WebKitWebDriver=webkit2gtk-driver Xvfb=xvfb pgrep=procps'
+        pgrep=procps'
+    [webkit]='WebKitWebDriver=webkit2gtk-driver Xvfb=xvfb'
     [deploy]='postgresql aardvark-dns strip=binutils buildah busybox update-ca-certificates=ca-certificates curl
         dh=debhelper ip=iproute2 iptables lintian mmdebstrap netavark podman pgrep=procps prometheus runc shellcheck
         systemd-nspawn=systemd-container chromium check_disk=monitoring-plugins-basic nginx=nginx-light'
