@@ -77,6 +77,7 @@ finish() {
         kill -- "-$background_pid" 2>/dev/null || cat "$scratch/background.log"
     fi
     end_descendants $$
+    print_unfinished_unit_tests
     if [[ -f $scratch/summary ]]; then
         read_cpu
         printf '\n   wall     CPU\n%s\n%6ds %6ds  total\n\n' "$(<"$scratch/summary")" "$SECONDS" "$cpu"
