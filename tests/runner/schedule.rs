@@ -20,6 +20,9 @@ const COSTLIEST_SHOWN: usize = 60;
 const MEASURE: &str = r#"file=$1; shift; "$@"; status=$?; times >"$file"; exit $status"#;
 /// A test that runs this long is reported, in case it hangs.
 const SLOW: Duration = Duration::from_secs(300);
+/// In a run with a level, a test that runs this long is killed, so that CI still prints its log.
+/// Other runs have no limit, because `VIGILMON_ROUNDS` makes a test arbitrarily long.
+const TIME_LIMIT: Duration = Duration::from_mins(20);
 /// More tests only delay each other, until targets time out and agents discard slow responses.
 /// The early tests are exempt, because they mostly wait.
 const TESTS_PER_CPU: usize = 4;
@@ -67,6 +70,7 @@ pub(crate) fn run(mut jobs: Vec<Job>, flags: &Flags) -> bool {
     let position = |job: &Job| BuildHasherDefault::<DefaultHasher>::new().hash_one(job.to_string());
     jobs.sort_by_cached_key(|job| (job.phase(), job.schedule, position(job)));
     let cpus = thread::available_parallelism().expect("the number of CPUs is known");
+    let limit = flags.level.map(|_| TIME_LIMIT);
     let outcomes = Mutex::new(Vec::new());
     for phase in jobs.chunk_by(|a, b| a.phase() == b.phase()) {
         let queue = Mutex::new(phase.iter().peekable());
@@ -80,7 +84,7 @@ pub(crate) fn run(mut jobs: Vec<Job>, flags: &Flags) -> bool {
             for worker in 0..phase[0].phase().concurrency().min(flags.test_threads.get()) {
                 scope.spawn(move || {
                     while let Some(job) = next(worker) {
-                        let outcome = job.execute(flags, postgres);
+                        let outcome = job.execute(flags, postgres, limit);
                         outcomes.lock().unwrap().push(outcome);
                     }
                 });
@@ -123,7 +127,12 @@ impl Job<'_> {
         }
     }
 
-    fn execute(&self, flags: &Flags, postgres: Option<&Postgres>) -> Outcome {
+    fn execute(
+        &self,
+        flags: &Flags,
+        postgres: Option<&Postgres>,
+        limit: Option<Duration>,
+    ) -> Outcome {
         let (executable, name) = match self.name.strip_prefix(BROWSER) {
             Some(name) => (&flags.web, name),
             None => (&flags.e2e, self.name),
@@ -137,10 +146,13 @@ impl Job<'_> {
         let stream = || log.as_file().try_clone().expect("a file can be shared");
         let times = NamedTempFile::new().expect("a temporary file can be created");
         let mut command = Command::new("sh");
-        command
-            .args(["-c", MEASURE, "sh"])
-            .arg(times.path())
-            .arg(executable);
+        command.args(["-c", MEASURE, "sh"]).arg(times.path());
+        if let Some(limit) = limit {
+            // In the foreground, the test still receives Ctrl-C. Its servers end with it.
+            let seconds = limit.as_secs_f64().to_string();
+            command.args(["timeout", "--foreground", "--signal=KILL", &seconds]);
+        }
+        command.arg(executable);
         // With only one thread, the test would not run in a thread that has its name.
         command
             .args(["--exact", name, "--no-capture", "--test-threads=2"])
@@ -168,7 +180,11 @@ impl Job<'_> {
         let output = String::from_utf8_lossy(&output);
         // An ignored test also exits with 0.
         let passed = status.success() && output.contains(" 1 passed");
-        let result = if passed { "ok" } else { "FAILED" };
+        let result = match limit {
+            _ if passed => "ok",
+            Some(limit) if elapsed >= limit => "FAILED, killed at the time limit",
+            _ => "FAILED",
+        };
         let details = if passed && !flags.show_output {
             ""
         } else {
@@ -210,7 +226,34 @@ impl fmt::Display for Job<'_> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use clap::Parser;
+
     use super::*;
+
+    #[test]
+    fn a_test_that_hangs_fails_at_the_time_limit() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("test");
+        fs::write(&path, "#!/bin/sh\necho ' 1 passed'\nexec sleep 1\n").unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o700)).unwrap();
+        let path = path.to_str().unwrap();
+        let flags = Flags::parse_from(["runner", "--e2e", path, "--web", path]);
+        let job = Job {
+            name: "group::test",
+            schedule: Schedule::Normal,
+            run: Run {
+                level: Level::Ci,
+                store: Store::Embedded,
+                owners: 1,
+            },
+        };
+        let passes = |limit| job.execute(&flags, None, limit).passed;
+        assert!(passes(None));
+        assert!(passes(Some(TIME_LIMIT)));
+        assert!(!passes(Some(Duration::from_millis(1))));
+    }
 
     #[test]
     fn cpu_time_is_the_user_and_system_time_of_the_children() {
