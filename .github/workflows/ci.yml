@@ -15,11 +15,11 @@ concurrency:
 
 jobs:
   test:
-    name: Test (${{ matrix.parts }})
+    name: Test (${{ matrix.command }})
     strategy:
       fail-fast: false
       matrix:
-        parts: [quick, lint, sim, unit e2e deploy --all-stores]
+        command: [.ci/run, .ci/run release, tests/run deploy --install]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
@@ -30,7 +30,7 @@ jobs:
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
       - name: Run the tests
         env:
-          PARTS: ${{ matrix.parts }}
+          COMMAND: ${{ matrix.command }}
         run: |
-          read -ra parts <<<"${PARTS#quick}"
-          .github/in-debian env CARGO_INCREMENTAL=0 RUST_BACKTRACE=1 tests/run --install "${parts[@]}"
+          read -ra command <<<"$COMMAND"
+          .github/in-debian env CARGO_INCREMENTAL=0 RUST_BACKTRACE=1 "${command[@]}"
