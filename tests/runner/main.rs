@@ -30,7 +30,7 @@ struct Flags {
     /// Run only the tests of these groups
     #[arg(long)]
     group: Vec<String>,
-    /// Run every test that can use either store on both
+    /// Run every test that can use either store on all of them
     #[arg(long)]
     all_stores: bool,
     /// Run only the tests whose name contains one of these strings
@@ -82,13 +82,16 @@ fn main() -> ExitCode {
     let mut jobs = Vec::new();
     for name in &tests {
         let row = table.row(name).expect("the table was validated");
-        jobs.extend(row.runs(flags.all_stores).into_iter().map(|run| Job {
-            name,
-            schedule: row.schedule,
-            run,
-        }));
+        for (store, level) in row.runs(flags.all_stores) {
+            jobs.push(Job {
+                name,
+                store,
+                level,
+                schedule: row.schedule,
+            });
+        }
     }
-    jobs.retain(|job| flags.selects(job.name, job.run.level));
+    jobs.retain(|job| flags.selects(job.name, job.level));
     if flags.list {
         jobs.iter().for_each(|job| println!("{job}"));
     } else if !schedule::run(jobs, &flags) {

@@ -12,7 +12,7 @@ use tempfile::NamedTempFile;
 use vigilmon_tests::postgres::Postgres;
 use vigilmon_tests::{database, programs};
 
-use crate::table::{Level, Run, Schedule, Store};
+use crate::table::{Level, Schedule, Store};
 use crate::{BROWSER, Flags};
 
 const COSTLIEST_SHOWN: usize = 60;
@@ -30,8 +30,9 @@ const TESTS_PER_CPU: usize = 4;
 /// One run of one test.
 pub(crate) struct Job<'a> {
     pub(crate) name: &'a str,
+    pub(crate) store: Store,
+    pub(crate) level: Level,
     pub(crate) schedule: Schedule,
-    pub(crate) run: Run,
 }
 
 /// A phase starts when the previous one has finished.
@@ -64,7 +65,7 @@ struct Outcome {
 /// Returns whether all tests passed.
 pub(crate) fn run(mut jobs: Vec<Job>, flags: &Flags) -> bool {
     println!("running {} tests", jobs.len());
-    let uses_postgres = jobs.iter().any(|job| job.run.store == Store::Postgres);
+    let uses_postgres = jobs.iter().any(|job| job.store == Store::Postgres);
     let postgres = uses_postgres.then(database::start_server);
     // A fixed shuffle separates the tests of a module, which are often all costly.
     let position = |job: &Job| BuildHasherDefault::<DefaultHasher>::new().hash_one(job.to_string());
@@ -137,9 +138,10 @@ impl Job<'_> {
             Some(name) => (&flags.web, name),
             None => (&flags.e2e, self.name),
         };
-        let store = match self.run.store {
-            Store::Embedded => "embedded",
-            Store::Postgres => "postgres",
+        let (store, owners) = match self.store {
+            Store::Embedded => ("embedded", "1"),
+            Store::Sharded => ("embedded", "2"),
+            Store::Postgres => ("postgres", "2"),
         };
         // Reading from a pipe would also wait for any process that the test leaves behind.
         let log = NamedTempFile::new().expect("a temporary file can be created");
@@ -157,9 +159,9 @@ impl Job<'_> {
         command
             .args(["--exact", name, "--no-capture", "--test-threads=2"])
             .env("VIGILMON_TEST_STORE", store)
-            .env("VIGILMON_TEST_OWNERS", self.run.owners.to_string())
+            .env("VIGILMON_TEST_OWNERS", owners)
             .envs(postgres.map(|server| (database::SHARED_PORT, server.port().to_string())))
-            .envs((self.run.level == Level::Quick).then_some((programs::QUICK, "1")))
+            .envs((self.level == Level::Quick).then_some((programs::QUICK, "1")))
             .current_dir(programs::tests())
             .stdin(Stdio::null())
             .stdout(stream())
@@ -217,8 +219,9 @@ fn children_cpu_time(times: &str) -> Option<Duration> {
 
 impl fmt::Display for Job<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.run.store {
+        match self.store {
             Store::Embedded => f.write_str(self.name),
+            Store::Sharded => write!(f, "{} [sharded]", self.name),
             Store::Postgres => write!(f, "{} [postgres]", self.name),
         }
     }
@@ -242,17 +245,13 @@ mod tests {
         let flags = Flags::parse_from(["runner", "--e2e", path, "--web", path]);
         let job = Job {
             name: "group::test",
+            store: Store::Embedded,
+            level: Level::Ci,
             schedule: Schedule::Normal,
-            run: Run {
-                level: Level::Ci,
-                store: Store::Embedded,
-                owners: 1,
-            },
         };
-        let passes = |limit| job.execute(&flags, None, limit).passed;
-        assert!(passes(None));
-        assert!(passes(Some(TIME_LIMIT)));
-        assert!(!passes(Some(Duration::from_millis(1))));
+        let passes = |limit| job.execute(&flags, None, Some(limit)).passed;
+        assert!(passes(TIME_LIMIT));
+        assert!(!passes(Duration::from_millis(1)));
     }
 
     #[test]

@@ -25,19 +25,12 @@ pub(crate) enum Schedule {
     Alone,
 }
 
+/// The coordinator's store and number of shard owners in one run of a test.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Store {
     Embedded,
+    Sharded,
     Postgres,
-}
-
-/// One run of a test.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Run {
-    pub(crate) level: Level,
-    pub(crate) store: Store,
-    /// The coordinator's number of shard owners.
-    pub(crate) owners: u8,
 }
 
 pub(crate) struct Row {
@@ -48,24 +41,19 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    /// The runs of each test of this row. `all_stores` only adds runs, so the levels partition them.
-    pub(crate) fn runs(&self, all_stores: bool) -> Vec<Run> {
-        let embedded = |owners| Run {
-            level: self.level,
-            store: Store::Embedded,
-            owners,
-        };
-        let postgres = |level, owners| Run {
-            level,
-            store: Store::Postgres,
-            owners,
-        };
+    /// The store and level of each run of a test. `all_stores` only adds `release` runs.
+    pub(crate) fn runs(&self, all_stores: bool) -> Vec<(Store, Level)> {
+        use Store::{Embedded, Postgres, Sharded};
         match (self.stores, self.level) {
-            (Stores::Both, Level::Quick) => vec![embedded(1), postgres(Level::Ci, 2)],
-            (Stores::Both, _) => vec![embedded(1), postgres(Level::Release, 2)],
-            (Stores::Either, _) if all_stores => vec![embedded(2), postgres(Level::Release, 1)],
-            (Stores::Either, _) => vec![embedded(2)],
-            (Stores::Own, _) => vec![embedded(1)],
+            (Stores::Both, Level::Quick) => vec![(Embedded, Level::Quick), (Postgres, Level::Ci)],
+            (Stores::Both, level) => vec![(Embedded, level), (Postgres, Level::Release)],
+            (Stores::Either, level) if all_stores => vec![
+                (Sharded, level),
+                (Embedded, Level::Release),
+                (Postgres, Level::Release),
+            ],
+            (Stores::Either, level) => vec![(Sharded, level)],
+            (Stores::Own, level) => vec![(Embedded, level)],
         }
     }
 
@@ -149,8 +137,8 @@ mod tests {
             ("quick own normal a", None),
         ] {
             let runs = Row::parse(line).unwrap().runs(true);
-            let repeat = runs.iter().find(|run| run.store == Store::Postgres);
-            assert_eq!(repeat.map(|run| run.level), expected, "{line}");
+            let repeat = runs.iter().find(|(store, _)| *store == Store::Postgres);
+            assert_eq!(repeat.map(|&(_, level)| level), expected, "{line}");
         }
     }
 
@@ -164,7 +152,7 @@ mod tests {
         ] {
             let row = Row::parse(line).unwrap();
             let mut runs = row.runs(true);
-            runs.retain(|run| run.level != Level::Release);
+            runs.retain(|(_, level)| *level != Level::Release);
             assert_eq!(runs, row.runs(false), "{line}");
         }
     }
