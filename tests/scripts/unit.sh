@@ -36,18 +36,21 @@ unit_executables() {
 
 # unit_worker QUEUE ARGUMENT...: runs each executable that no other worker has claimed, and fails if any fails.
 unit_worker() {
-    local queue=$1 executables directory executable name claim status=0
+    local queue=$1 executables directory executable name claim index=0 status=0
     shift
+    # A hang would otherwise use up the time limit of CI, and its output would be lost.
+    local limit=()
+    [[ -z $level ]] || limit=(timeout --foreground --verbose --signal=KILL 20m)
     executables=$(unit_executables) || return
     while IFS=$'\t' read -r directory executable; do
-        name=${directory#"$PWD"/} claim=$queue/${executable##*/}
+        name=${directory#"$PWD"/} claim=$queue/$((++index))
         if ! mkdir "$claim" 2>/dev/null; then
             [[ -d $claim ]] || fail "cannot create $claim"
             continue
         fi
         [[ $("$executable" --list) != '0 tests'* ]] || continue
         echo "--> $name" >"$claim/log"
-        env --chdir "$directory" "$executable" "$@" </dev/null &>>"$claim/log" ||
+        env --chdir "$directory" "${limit[@]}" "$executable" "$@" </dev/null &>>"$claim/log" ||
             { echo "FAILED  $name, with exit status $?" >>"$claim/log"; status=1; }
         flock "$queue" cat "$claim/log"
         rm "$claim/log"
