@@ -15,7 +15,7 @@ use vigilmon_tests::{database, programs};
 use crate::table::{Level, Schedule, Store};
 use crate::{BROWSER, Flags};
 
-const COSTLIEST_SHOWN: usize = 60;
+const COSTLIEST_SHOWN: usize = 20;
 /// Runs a command, writes the output of `times` to the file `$1`, and exits with the command's status.
 const MEASURE: &str = r#"file=$1; shift; "$@"; status=$?; times >"$file"; exit $status"#;
 /// A test that runs this long is reported, in case it hangs.
