@@ -95,7 +95,7 @@ fn the_scope_is_a_function_of_the_votes_alone_for_up_to_4_regions() {
 /// Regions are interchangeable (see `relabelling_regions_changes_no_decision`), so one case
 /// suffices for each combination of the numbers of regions that vote Down before, after and both.
 #[test]
-fn the_scope_is_a_function_of_the_votes_alone_for_5_to_7_regions() {
+fn the_scope_is_a_function_of_the_votes_alone_for_5_to_7_regions_in_a_long_run() {
     for regions in 5..=7_usize {
         for k in 1..=u8::try_from(regions).unwrap() {
             for before in 0..=regions {
@@ -112,7 +112,7 @@ fn the_scope_is_a_function_of_the_votes_alone_for_5_to_7_regions() {
 }
 
 #[test]
-fn the_path_to_the_initial_state_does_not_matter() {
+fn the_path_to_the_initial_state_does_not_matter_in_a_long_run() {
     for k in 1..=3 {
         for [first, second, target] in triples(8) {
             let mut world = world(3, k, true);

@@ -252,7 +252,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_message_has_at_most_306_characters(message in hostile()) {
+        fn any_message_has_at_most_306_characters_in_a_long_run(message in hostile()) {
             prop_assert!(length(&text(&message)) <= 306);
         }
     }

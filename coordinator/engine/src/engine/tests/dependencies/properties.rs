@@ -323,7 +323,7 @@ async fn alerts_are_timely_and_truthful_and_muting_adds_none_in_a_long_run() {
 }
 
 #[tokio::test]
-async fn each_property_catches_its_mutant() {
+async fn each_property_catches_its_mutant_in_a_long_run() {
     'mutants: for (mutant, property) in [
         (Mutant::ReleaseIgnored, REACHED),
         (Mutant::SilencedIsUndelivered, NO_EXTRA),
