@@ -4,9 +4,9 @@
 //! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`,
 //! `format-12` from `0d6d98a`, `format-17` from `56c8854`, `format-22` from `82eaba6`, `format-26` from
 //! `7cf6d0c`, `format-29` from `43885c5`, `format-33` from `68f9566`, `format-35` from `f0a2c6d`,
-//! `format-36` from `eb842c0`, `format-37` from `cea7d0e`, `format-41` from `d1a0039` and `format-43` from
-//! `adbfd92`. `format-5` has agent tokens only, as a data directory and as a PostgreSQL dump. Nothing listens
-//! at the addresses in them.
+//! `format-36` from `eb842c0`, `format-37` from `cea7d0e`, `format-41` from `d1a0039`, `format-43` from
+//! `adbfd92` and `format-47` from `24c669e`. `format-5` has agent tokens only, as a data directory and as a
+//! PostgreSQL dump. Nothing listens at the addresses in them.
 
 use std::collections::BTreeSet;
 use std::fmt::{Debug, Display};
@@ -39,6 +39,7 @@ use crate::fixture::WAIT_TIMEOUT;
 
 mod format_41;
 mod format_43;
+mod format_47;
 
 /// Fields that change by themselves while the coordinator runs.
 const LIVE: &[&str] = &[
@@ -314,6 +315,10 @@ pub(super) fn restored(format: impl Display + Copy) -> TempDir {
     directory
 }
 
+fn directory_and_backup(format: u32) -> [TempDir; 2] {
+    [unpacked(format), restored(format)]
+}
+
 /// Restores the sample's backup and compares its settings.
 fn restore_and_verify(format: u32, options: &Options) -> Up {
     let up = Up::start_in(restored(format), options);
@@ -488,7 +493,7 @@ fn a_data_directory_and_a_backup_of_format_33_keep_their_fallback_copy_and_undel
     let recorded = recorded_output(33);
     let channel = |name| parse_id(&named(&recorded["channels"], name)["id"]);
     let incident = parse_id(&named(&recorded["monitors"], "api")["incident"]);
-    for directory in [unpacked(33), restored(33)] {
+    for directory in directory_and_backup(33) {
         let loaded = load_state(&directory);
         let scheduled = &loaded.incidents[&incident].scheduled;
         assert_eq!(
@@ -523,7 +528,7 @@ fn a_data_directory_and_a_backup_of_format_33_keep_their_flapping_heartbeats() {
         let ping = parse_time(ping);
         at.is_some_and(|at| (ping..ping + Duration::from_secs(1)).contains(&at))
     };
-    for directory in [unpacked(33), restored(33)] {
+    for directory in directory_and_backup(33) {
         let loaded = load_state(&directory);
         let held = &loaded.disruptions[&parse_id(&sync["id"])].flapping;
         assert_eq!(held.changes, failures);
@@ -549,7 +554,7 @@ fn a_data_directory_and_a_backup_of_format_33_keep_their_excused_run() {
     let id = parse_id(&nightly["id"]);
     let [from, to] = ["from", "to"].map(|end| parse_time(&recorded["downtime"][end]));
     let started = parse_time(&nightly["runs"][0]["started_at"]);
-    for directory in [unpacked(33), restored(33)] {
+    for directory in directory_and_backup(33) {
         let loaded = load_state(&directory);
         let stored = &loaded.disruptions[&id];
         let downtime = stored.downtime.map(|it| (it.from, it.to));
@@ -567,7 +572,7 @@ fn a_data_directory_and_a_backup_of_format_33_keep_their_address_warning() {
     let recorded = recorded_output(33);
     let shop = parse_id(&named(&recorded["monitors"], "shop")["id"]);
     let hook = parse_id(&named(&recorded["channels"], "hook")["id"]);
-    for directory in [unpacked(33), restored(33)] {
+    for directory in directory_and_backup(33) {
         let loaded = load_state(&directory);
         let warning = &loaded.partial_warnings[&(shop, PartialFailure::Address)];
         assert_eq!(warning.notified, [hook]);
@@ -650,7 +655,7 @@ fn a_data_directory_and_a_backup_of_format_36_keep_their_channels_and_urls() {
     let expected = expected_output_of_format_36();
     // The record of the undone heartbeat expires.
     let options = with_clock_at(Options::coordinator(), FORMAT_36_STOPPED);
-    for directory in [unpacked(36), restored(36)] {
+    for directory in directory_and_backup(36) {
         let up = Up::start_in(directory, &options);
         let cli = up.cli();
         assert_same_settings(&expected, &cli);
@@ -705,7 +710,7 @@ fn a_data_directory_and_a_backup_of_format_36_keep_their_revocation_warning() {
     let recorded = recorded_output(36);
     let shop = parse_id(&named(&recorded["monitors"], "shop")["id"]);
     let revoked_at = parse_time(&recorded["revocation"]["revoked_at"]);
-    for directory in [unpacked(36), restored(36)] {
+    for directory in directory_and_backup(36) {
         let warned = &load_state(&directory).durables[&shop].warned;
         assert!(warned.has_warned(revoked_at, Duration::ZERO), "{warned:?}");
     }
@@ -715,7 +720,7 @@ fn a_data_directory_and_a_backup_of_format_36_keep_their_revocation_warning() {
 fn a_data_directory_and_a_backup_of_format_37_keep_their_notices_and_channels() {
     let recorded = recorded_output(37);
     let options = with_clock_at(Options::coordinator(), FORMAT_37_STOPPED);
-    for directory in [unpacked(37), restored(37)] {
+    for directory in directory_and_backup(37) {
         let up = Up::start_in(directory, &options);
         let cli = up.cli();
         assert_same_settings(&recorded, &cli);

@@ -3,14 +3,13 @@
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use tempfile::TempDir;
 use vigilmon_tests::command_line::{fails, json, ok};
 use vigilmon_tests::up::Up;
 use vigilmon_tests::{background, wait};
 
 use super::{
-    assert_same_objects, assert_same_settings, recorded_output, restored, sample, starting_at,
-    unpacked,
+    assert_same_objects, assert_same_settings, directory_and_backup, recorded_output, sample,
+    starting_at,
 };
 use crate::cli::restoration::applied;
 use crate::cli::undo::{latest, undo};
@@ -39,10 +38,6 @@ fn expected_output() -> Value {
     output
 }
 
-fn directory_and_backup() -> [TempDir; 2] {
-    [unpacked(41), restored(41)]
-}
-
 fn posts(page: &Value) -> Vec<[Value; 5]> {
     let posts = page["posts"].as_array().unwrap().iter();
     let fields = ["number", "title", "status", "text", "at"];
@@ -52,7 +47,7 @@ fn posts(page: &Value) -> Vec<[Value; 5]> {
 #[test]
 fn the_settings_posts_and_incidents_are_complete() {
     let recorded = expected_output();
-    for directory in directory_and_backup() {
+    for directory in directory_and_backup(41) {
         let up = Up::start_in(directory, &starting_at(STOPPED));
         let cli = up.cli();
         assert_same_settings(&recorded, &cli);
@@ -81,7 +76,7 @@ fn the_firing_alert_resolves_and_the_muted_monitor_stays_muted() {
     let url: reqwest::Url = recorded["incoming_url"].as_str().unwrap().parse().unwrap();
     let labels = json!({"alertname": "DiskFull", "instance": "db-1:9100", "severity": "critical"});
     let body = json!({"alerts": [{"status": "resolved", "labels": labels}]}).to_string();
-    for directory in directory_and_backup() {
+    for directory in directory_and_backup(41) {
         let up = Up::start_in(directory, &starting_at(STOPPED));
         let cli = up.cli();
         let status =
@@ -108,7 +103,7 @@ fn the_original_file_and_the_exports_apply_without_changes() {
     let recorded = recorded_output(41);
     let file = sample(41, "config.yaml");
     let options = starting_at(STOPPED).args(&["-f", file.to_str().unwrap()]);
-    for directory in directory_and_backup() {
+    for directory in directory_and_backup(41) {
         let up = Up::start_in(directory, &options);
         let cli = up.cli();
         for text in [
@@ -128,7 +123,7 @@ fn the_original_file_and_the_exports_apply_without_changes() {
 
 #[test]
 fn a_label_key_that_ends_in_an_exclamation_mark_matches_as_before_and_stays_editable() {
-    for directory in directory_and_backup() {
+    for directory in directory_and_backup(41) {
         let up = Up::start_in(directory, &starting_at(STOPPED));
         let cli = up.cli();
         // As the matcher `team!=shop`, both would match a monitor without `team`.

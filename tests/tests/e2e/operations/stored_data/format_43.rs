@@ -3,24 +3,19 @@
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use tempfile::TempDir;
 use vigilmon_tests::background;
 use vigilmon_tests::command_line::{json, ok};
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::up::{Options, Up};
 
 use super::{
-    assert_same_objects, assert_same_settings, recorded_output, restored, sample, starting_at,
-    unpacked,
+    assert_same_objects, assert_same_settings, directory_and_backup, recorded_output, sample,
+    starting_at, unpacked,
 };
 use crate::cli::restoration::applied;
 
 /// Shortly after the sample's coordinator was stopped.
 const STOPPED: &str = "2027-01-08T12:57:00Z";
-
-fn directory_and_backup() -> [TempDir; 2] {
-    [unpacked(43), restored(43)]
-}
 
 /// The sample's email channel needs an SMTP server.
 fn options(smtp: &MailServer) -> Options {
@@ -38,7 +33,7 @@ fn with_masked_login(recorded: &Value) -> Value {
 #[test]
 fn the_settings_projects_and_incidents_are_complete() {
     let (recorded, smtp) = (recorded_output(43), MailServer::start());
-    for directory in directory_and_backup() {
+    for directory in directory_and_backup(43) {
         let up = Up::start_in(directory, &options(&smtp));
         let cli = up.cli();
         assert_same_settings(&with_masked_login(&recorded), &cli);
@@ -80,7 +75,7 @@ fn the_firing_alert_keeps_its_labels_and_source_and_resolves() {
     let mut alert = recorded["alert"].clone();
     alert["status"] = "resolved".into();
     let body = json!({"alerts": [alert]}).to_string();
-    for directory in directory_and_backup() {
+    for directory in directory_and_backup(43) {
         let up = Up::start_in(directory, &options(&smtp));
         let show = || -> Value {
             up.cli()
@@ -99,7 +94,7 @@ fn the_original_file_and_the_exports_apply_without_changes() {
     let (recorded, smtp) = (recorded_output(43), MailServer::start());
     let file = sample(43, "config.yaml");
     let options = options(&smtp).args(&["-f", file.to_str().unwrap()]);
-    for directory in directory_and_backup() {
+    for directory in directory_and_backup(43) {
         let up = Up::start_in(directory, &options);
         let cli = up.cli();
         for text in [
