@@ -16,6 +16,7 @@ use crate::table::{Level, Schedule, Store};
 use crate::{BROWSER, Flags};
 
 const COSTLIEST_SHOWN: usize = 20;
+const PANIC_WORDS_SHOWN: usize = 60;
 /// Runs a command, writes the output of `times` to the file `$1`, and exits with the command's status.
 const MEASURE: &str = r#"file=$1; shift; "$@"; status=$?; times >"$file"; exit $status"#;
 /// A test that runs this long is reported, in case it hangs.
@@ -57,7 +58,8 @@ impl Phase {
 
 struct Outcome {
     job: String,
-    passed: bool,
+    /// The reason, which the summary repeats because a log is often read from its end.
+    failure: Option<String>,
     /// Includes the descendants that were waited for, but not the shared PostgreSQL server.
     cpu_time: Duration,
 }
@@ -104,12 +106,14 @@ fn report(mut outcomes: Vec<Outcome>, flags: &Flags) -> bool {
             println!("{:6.1}s  {}", outcome.cpu_time.as_secs_f64(), outcome.job);
         }
     }
-    outcomes.retain(|outcome| !outcome.passed);
     println!();
-    for outcome in &outcomes {
-        println!("FAILED  {}", outcome.job);
+    let mut failed = 0;
+    for Outcome { job, failure, .. } in &outcomes {
+        if let Some(failure) = failure {
+            println!("FAILED  {job}\n        {failure}");
+            failed += 1;
+        }
     }
-    let failed = outcomes.len();
     let result = if failed == 0 { "ok" } else { "FAILED" };
     println!(
         "test result: {result}. {} passed; {failed} failed",
@@ -182,11 +186,12 @@ impl Job<'_> {
         let output = String::from_utf8_lossy(&output);
         // An ignored test also exits with 0.
         let passed = status.success() && output.contains(" 1 passed");
-        let result = match limit {
-            _ if passed => "ok",
-            Some(limit) if elapsed >= limit => "FAILED, killed at the time limit",
-            _ => "FAILED",
+        let failure = match limit {
+            _ if passed => None,
+            Some(limit) if elapsed >= limit => Some("killed at the time limit".to_owned()),
+            _ => Some(panic_message(&output)),
         };
+        let result = if passed { "ok" } else { "FAILED" };
         let details = if passed && !flags.show_output {
             ""
         } else {
@@ -198,11 +203,18 @@ impl Job<'_> {
         let times = fs::read_to_string(times.path()).expect("the times can be read");
         Outcome {
             job: self.to_string(),
-            passed,
+            failure,
             // The file is empty if the shell was killed, in which case the test has failed.
             cpu_time: children_cpu_time(&times).unwrap_or_default(),
         }
     }
+}
+
+/// The location and the start of the first panic in a test's output, on one line.
+fn panic_message(output: &str) -> String {
+    let (_, panic) = output.split_once(" panicked at ").unwrap_or(("", output));
+    let words = Vec::from_iter(panic.split_whitespace().take(PANIC_WORDS_SHOWN));
+    words.join(" ")
 }
 
 /// Adds up the user and system time in the second line that `times` prints, such as `1m2.5s 0m0.25s`.
@@ -249,9 +261,10 @@ mod tests {
             level: Level::Ci,
             schedule: Schedule::Normal,
         };
-        let passes = |limit| job.execute(&flags, None, Some(limit)).passed;
-        assert!(passes(TIME_LIMIT));
-        assert!(!passes(Duration::from_millis(1)));
+        let failure = |limit| job.execute(&flags, None, Some(limit)).failure;
+        assert_eq!(failure(TIME_LIMIT), None);
+        let killed = failure(Duration::from_millis(1));
+        assert_eq!(killed.as_deref(), Some("killed at the time limit"));
     }
 
     #[test]
