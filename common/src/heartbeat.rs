@@ -62,7 +62,7 @@ pub use marks::{Mark, marks};
 pub use output::{last_output_line, output_excerpt, redacted_output, stored_output};
 pub use ping::{AGENT_MAX, MESSAGE_MAX, Method, Ping, Signal, failure_message, is_rid};
 pub use ping_gaps::{PingGap, ping_gaps};
-pub use report::{IgnoredInput, Report};
+pub use report::{IgnoredInput, Report, unrecognized_message};
 pub use schedule::{Cron, InvalidSchedule, Schedule, SuggestedSchedule, TIME_ZONE_DEFAULT};
 pub use slug::{slug, slug_in_url, slug_taken};
 pub use state::HeartbeatState;

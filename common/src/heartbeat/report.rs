@@ -14,19 +14,21 @@
 //! If parameters conflict, a failure overrides a start, which overrides a success.
 //!
 //! A body is a report if it is a form or a single JSON object with one of these values at the top
-//! level. Any other body is a log. `status_code`, `s` and `m` count only in a query, because in a
-//! body they usually mean something else, such as an HTTP status.
+//! level, or if it starts with a result's `NAME=`. Any other body is a log. `status_code`, `s` and `m`
+//! count only in a query, because in a body they usually mean something else, such as an HTTP status.
 //!
-//! Empty values (usually unset shell variables) and invalid JSON are ignored, with a warning to the
-//! sender. So is an unrecognized value in a body, except for [`UNFINISHED_STATES`]. In a query, it is
-//! usually one of the many words for a job that did not succeed, and so becomes [`Report::unrecognized`].
+//! A *result* is a status, an exit code or `success`. There are too many words for a job that did not
+//! succeed to list them, so a result that is neither recognized nor [harmless](HARMLESS_VALUES) becomes
+//! [`Report::unrecognized`]. Empty values, which are usually unset shell variables, are ignored with a
+//! warning to the sender.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 use url::form_urlencoded;
-use vigilmon_model::text::is_paste_artifact;
+use vigilmon_model::text::{is_paste_artifact, truncate_chars};
 use vigilmon_model::{form_data, scalar};
 
 use super::{BODY_KEPT_MAX, Signal, is_rid};
@@ -75,16 +77,8 @@ const HARMLESS_VALUES: [&str; 14] = [
     "skipped", "starting", "tick",
 ];
 
-/// Unrecognized states that indicate a failure even in a body. They are not in [`WORDS`], where they would
-/// override `"success": true` or `exit_code=0`.
-const UNFINISHED_STATES: [&str; 6] = [
-    "cancelled",
-    "canceled",
-    "aborted",
-    "killed",
-    "timed_out",
-    "exit-code",
-];
+/// Values that are harmless only in a body, where Alertmanager, Grafana and Netlify send them.
+const HARMLESS_IN_BODY: [&str; 3] = ["firing", "alerting", "ready"];
 
 /// Each parameter's name and type, and whether it also counts in a body.
 const PARAMETERS: [(&str, ParameterKind, bool); 14] = [
@@ -106,6 +100,8 @@ const PARAMETERS: [(&str, ParameterKind, bool); 14] = [
 
 /// How many bytes at each end of an incomplete JSON object are searched for parameters.
 const JSON_END_MAX: usize = 2_000;
+/// How many characters of an unrecognized result a failure message quotes.
+const QUOTED_MAX: usize = 60;
 /// An object in which Honeybadger's clients put their parameters.
 const WRAPPER_KEY: &str = "check_in";
 /// The default message in Uptime Kuma's ping URLs, which adds nothing to `status`.
@@ -134,6 +130,14 @@ impl ParameterKind {
     }
 }
 
+/// Where a parameter is.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Source {
+    Query,
+    Form,
+    Json,
+}
+
 /// The parsed parameters of a ping.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Report {
@@ -142,8 +146,7 @@ pub struct Report {
     /// The run ID.
     pub rid: Option<Box<str>>,
     pub message: Option<String>,
-    /// A failure message that quotes the first unrecognized result. The ping is a failure
-    /// if it has one and no signal.
+    /// The first unrecognized result, as `NAME=VALUE`. The ping is a failure if it has one and no signal.
     pub unrecognized: Option<String>,
     /// Warnings about invalid input.
     pub unclear: Vec<IgnoredInput>,
@@ -155,11 +158,8 @@ pub struct IgnoredInput(Cause);
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Cause {
-    /// A parameter has an invalid value.
-    Value {
-        name: &'static str,
-        kind: ParameterKind,
-    },
+    /// The run ID in this parameter is invalid.
+    Run(&'static str),
     /// A parameter has an invalid value that counts as a failure.
     Failure {
         name: &'static str,
@@ -178,13 +178,7 @@ impl IgnoredInput {
     /// Whether the warning is about an invalid run ID.
     #[must_use]
     pub fn is_of_run(&self) -> bool {
-        matches!(
-            self.0,
-            Cause::Value {
-                kind: ParameterKind::Run,
-                ..
-            }
-        )
+        matches!(self.0, Cause::Run(_))
     }
 }
 
@@ -192,8 +186,10 @@ impl fmt::Display for IgnoredInput {
     /// The warning with the valid values, which follows `OK; ` in the response.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (problem, kind) = match self.0 {
-            Cause::Value { name, kind } => (format!("ignored invalid {name}"), kind),
-            Cause::Failure { name, kind } => (format!("counted invalid {name} as a failure"), kind),
+            Cause::Run(name) => (format!("ignored invalid {name}"), ParameterKind::Run),
+            Cause::Failure { name, kind } => {
+                (format!("counted unrecognized {name} as a failure"), kind)
+            }
             Cause::Empty { name, kind } => {
                 let problem = format!("ignored empty {name} (possibly an unset variable)");
                 (problem, kind)
@@ -220,7 +216,7 @@ impl Report {
         for (name, value) in form_urlencoded::parse(query.as_bytes()) {
             // A URL copied from HTML source has `&amp;` between its parameters.
             let name = name.trim_prefix("amp;");
-            report.read_parameter(name, &value, false);
+            report.read_parameter(name, &value, Source::Query);
         }
         report
     }
@@ -254,24 +250,27 @@ impl Report {
         // The content type is unreliable: `curl -d` always declares a form, and browsers plain
         // text.
         let is_declared_json = content_type.contains("json");
-        if text.starts_with('{') || is_declared_json {
-            if !report.read_json(text) {
-                // The middle of a long body may be missing.
-                if body.len() >= BODY_KEPT_MAX {
-                    report.read_json_ends(text);
-                } else if is_broken_json(text)
-                    && (has_status_key(text, ':') || is_declared_json && has_status_key(text, '='))
-                {
-                    report.add_warning(IgnoredInput(Cause::Json));
-                }
-            }
-        } else if content_type.starts_with("application/x-www-form-urlencoded") && is_form(text) {
+        let is_object = text.trim_start_matches(is_paste_artifact).starts_with('{');
+        if content_type.starts_with("application/x-www-form-urlencoded") && is_form(text) {
             for (name, value) in form_urlencoded::parse(text.as_bytes()) {
-                report.read_parameter(&name, &value, true);
+                report.read_parameter(&name, &value, Source::Form);
+            }
+        } else if let Some((name, value)) = leading_result(text) {
+            report.read_parameter(&name, &value, Source::Form);
+        } else if is_object || is_declared_json {
+            let is_read =
+                report.read_json(text).is_some() || is_object && report.read_invalid_json(text);
+            // The middle of a long body may be missing.
+            if !is_read
+                && body.len() < BODY_KEPT_MAX
+                && is_broken_json(text)
+                && (has_status_key(text, ':') || is_declared_json && has_status_key(text, '='))
+            {
+                report.add_warning(IgnoredInput(Cause::Json));
             }
         } else if content_type.starts_with("multipart/form-data") {
             for (name, value) in form_data::parts(text) {
-                report.read_parameter(name, value, true);
+                report.read_parameter(name, value, Source::Form);
             }
         }
         // A log may contain an unrelated `series` field.
@@ -282,52 +281,83 @@ impl Report {
         report
     }
 
-    /// Reads the parameters of a JSON object. Returns `false` if `text` is not one.
-    fn read_json(&mut self, text: &str) -> bool {
-        let Ok(object) = serde_json::from_str::<Map<String, Value>>(text) else {
-            return false;
-        };
+    /// Reads the parameters of a JSON object. Returns whether it has a result, or `None` if `text` is not
+    /// an object.
+    fn read_json(&mut self, text: &str) -> Option<bool> {
+        let object = serde_json::from_str::<Map<String, Value>>(text).ok()?;
         let wrapped = object.get(WRAPPER_KEY).and_then(Value::as_object);
+        let mut has_result = false;
         for (name, value) in object.iter().chain(wrapped.into_iter().flatten()) {
-            match value {
-                Value::String(text) => self.read_parameter(name, text, true),
-                Value::Number(_) | Value::Bool(_) => {
-                    self.read_parameter(name, &value.to_string(), true)
-                }
-                Value::Null | Value::Array(_) | Value::Object(_) => {}
-            }
+            let value = match value {
+                Value::String(text) => Cow::Borrowed(text),
+                Value::Number(_) | Value::Bool(_) => Cow::Owned(value.to_string()),
+                Value::Null | Value::Array(_) | Value::Object(_) => continue,
+            };
+            self.read_parameter(name, &value, Source::Json);
+            has_result |= is_result(name);
         }
-        true
+        Some(has_result)
     }
 
-    /// Reads the first and the last members of a JSON object whose middle is missing.
-    fn read_json_ends(&mut self, text: &str) {
+    /// Reads an object that is malformed or cut. Returns whether it has a result.
+    fn read_invalid_json(&mut self, text: &str) -> bool {
         let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
-        if values.next().is_some_and(|first| first.is_ok()) {
-            // A log with one JSON value per line.
-            return;
-        }
+        // A log can have one JSON value per line.
+        let is_log = values.next().is_some_and(|first| first.is_ok());
+        !is_log && (self.read_json_ends(text) || self.read_loose_results(text))
+    }
+
+    /// Reads the valid members at each end of an object. Returns whether they have a result.
+    fn read_json_ends(&mut self, text: &str) -> bool {
         // A part that is a valid object once its brace is restored was split at the top level.
         let commas = text.match_indices(',').map(|(at, _)| at);
         let first: Vec<_> = commas.take_while(|at| *at < JSON_END_MAX).collect();
         let mut heads = first.iter().rev().map(|at| format!("{}}}", &text[..*at]));
-        heads.any(|head| self.read_json(&head));
+        let head = heads.find_map(|head| self.read_json(&head));
         let commas = text.rmatch_indices(',').map(|(at, _)| at);
         let last: Vec<_> = commas
             .take_while(|at| text.len() - at < JSON_END_MAX)
             .collect();
         let mut tails = last.iter().rev().map(|at| format!("{{{}", &text[at + 1..]));
-        tails.any(|tail| self.read_json(&tail));
+        let tail = tails.find_map(|tail| self.read_json(&tail));
+        [head, tail].contains(&Some(true))
     }
 
-    fn read_parameter(&mut self, name: &str, value: &str, in_body: bool) {
-        let (name, value) = (name.trim(), value.trim_matches(is_paste_artifact));
-        let known = PARAMETERS.iter().find(|(known, _, counts_in_body)| {
-            known.eq_ignore_ascii_case(name) && (*counts_in_body || !in_body)
-        });
-        let Some(&(name, kind, _)) = known else {
+    /// Reads the results before the first nested value of an object, whatever their quotes. Returns whether
+    /// there is one.
+    fn read_loose_results(&mut self, text: &str) -> bool {
+        let is_quote = |c: char| c == '\\' || (is_paste_artifact(c) && !c.is_whitespace());
+        let is_padding = |c: char| is_quote(c) || c.is_whitespace();
+        let (_, members) = text.split_once('{').unwrap_or_default();
+        let mut heads = members
+            .match_indices(['{', '['])
+            .map(|(at, _)| &members[..at]);
+        let members = heads
+            .find(|it| it.trim_end().ends_with(':'))
+            .unwrap_or(members);
+        let mut has_result = false;
+        for (name, rest) in members.split(',').filter_map(|it| it.split_once(':')) {
+            let name = name.trim_matches(is_padding);
+            let rest = rest.trim_start_matches(is_padding);
+            let end = rest.find(|c| is_quote(c) || matches!(c, '}' | '\r' | '\n'));
+            let value = rest[..end.unwrap_or(rest.len())].trim_end();
+            if is_result(name) && value != "null" {
+                self.read_parameter(name, value, Source::Json);
+                has_result = true;
+            }
+        }
+        has_result
+    }
+
+    fn read_parameter(&mut self, name: &str, value: &str, source: Source) {
+        let Some((name, kind)) = parameter(name, source) else {
             return;
         };
+        let value = match kind.is_signal() && source != Source::Json {
+            true => before_next_field(value),
+            false => value,
+        };
+        let value = value.trim_matches(is_paste_artifact);
         if value.is_empty() {
             if kind.is_signal() && name != SNITCH_EXIT_CODE {
                 self.add_warning(IgnoredInput(Cause::Empty { name, kind }));
@@ -350,7 +380,7 @@ impl Report {
                     self.rid = Some(value.into());
                     self.unclear.retain(|warning| !warning.is_of_run());
                 } else if self.rid.is_none() {
-                    self.add_warning(IgnoredInput(Cause::Value { name, kind }));
+                    self.add_warning(IgnoredInput(Cause::Run(name)));
                 }
                 return;
             }
@@ -361,18 +391,12 @@ impl Report {
                 return;
             }
         };
-        let may_be_failure = match in_body {
-            true => kind == ParameterKind::State && is_among(value, &UNFINISHED_STATES),
-            false => name != SNITCH_EXIT_CODE && !is_harmless(value),
-        };
         match signal {
             Some(signal) => self.signal = Some(prevailing_signal(self.signal, signal)),
-            None if !may_be_failure => {
-                self.add_warning(IgnoredInput(Cause::Value { name, kind }));
-            }
+            None if name == SNITCH_EXIT_CODE || is_harmless(kind, value, source) => {}
             None => {
                 self.unrecognized
-                    .get_or_insert_with(|| format!("unrecognized {name}={value}"));
+                    .get_or_insert_with(|| format!("{name}={value}"));
                 self.add_warning(IgnoredInput(Cause::Failure { name, kind }));
             }
         }
@@ -383,6 +407,47 @@ impl Report {
             self.unclear.push(warning);
         }
     }
+}
+
+/// The failure message for a [`Report::unrecognized`] result, followed by the job's own message.
+#[must_use]
+pub fn unrecognized_message(result: &str, message: Option<&str>) -> String {
+    let result = truncate_chars(result, QUOTED_MAX);
+    let message = message.map_or_default(|it| format!(": {it}"));
+    format!("unrecognized `{result}` (ping /0 if this is a success){message}")
+}
+
+/// The canonical name and the type of a parameter.
+fn parameter(name: &str, source: Source) -> Option<(&'static str, ParameterKind)> {
+    let known = PARAMETERS.iter().find(|(known, _, counts_in_body)| {
+        known.eq_ignore_ascii_case(name.trim()) && (*counts_in_body || source == Source::Query)
+    });
+    known.map(|(name, kind, _)| (*name, *kind))
+}
+
+/// Whether a parameter of a body is a result.
+fn is_result(name: &str) -> bool {
+    parameter(name, Source::Form).is_some_and(|(_, kind)| kind.is_signal())
+}
+
+/// The `NAME=VALUE` with which a body starts, if that is a result.
+fn leading_result(text: &str) -> Option<(Cow<'_, str>, Cow<'_, str>)> {
+    let (name, _) = text.split_once('=')?;
+    is_result(name).then(|| form_urlencoded::parse(text.as_bytes()).next())?
+}
+
+/// The text before a line break, or before the separator that another `NAME=` follows.
+fn before_next_field(text: &str) -> &str {
+    let line = text.split(['\r', '\n']).next().unwrap_or_default();
+    let is_field = |rest: &str| {
+        let value = rest.trim_start_matches(is_name_character);
+        value.len() < rest.len() && value.starts_with('=')
+    };
+    let mut spaces = line.match_indices(char::is_whitespace);
+    let end = spaces.find(|(at, space)| is_field(&line[at + space.len()..]));
+    end.map_or(line, |(at, _)| {
+        line[..at].trim_end().trim_end_matches([',', ';'])
+    })
 }
 
 /// The signal that takes precedence if a ping has two.
@@ -407,8 +472,11 @@ fn parse_status(text: &str) -> Option<Signal> {
 }
 
 /// Whether a value that is invalid for its parameter still suggests a healthy job.
-fn is_harmless(text: &str) -> bool {
-    is_among(text, &HARMLESS_VALUES) || parse_status(text) == Some(Signal::Success)
+fn is_harmless(kind: ParameterKind, text: &str, source: Source) -> bool {
+    let is_count = kind == ParameterKind::Success && text.parse().is_ok_and(|it: f64| it > 0.0);
+    is_among(text, &HARMLESS_VALUES)
+        || parse_status(text) == Some(Signal::Success)
+        || (source != Source::Query && (is_count || is_among(text, &HARMLESS_IN_BODY)))
 }
 
 fn is_among(text: &str, words: &[&str]) -> bool {
@@ -436,22 +504,18 @@ fn has_status_key(text: &str, separator: char) -> bool {
             .rsplit(|c: char| !c.is_ascii_alphanumeric() && c != '_')
             .next()
     });
-    keys.any(|key| {
-        let mut known = PARAMETERS.iter();
-        known.any(|(name, kind, in_body)| {
-            *in_body && kind.is_signal() && name.eq_ignore_ascii_case(key)
-        })
-    })
+    keys.any(is_result)
 }
 
 /// Whether `text` is a URL-encoded form, rather than a log that contains a URL with a query.
 fn is_form(text: &str) -> bool {
-    let is_name = |name: &str| {
-        let allowed = |b: u8| b.is_ascii_alphanumeric() || b"_-.%[]+".contains(&b);
-        !name.is_empty() && name.bytes().all(allowed)
-    };
+    let is_name = |name: &str| !name.is_empty() && name.chars().all(is_name_character);
     let mut pairs = text.split('&').filter(|pair| !pair.is_empty());
     pairs.all(|pair| is_name(pair.split_once('=').map_or(pair, |(name, _)| name)))
+}
+
+fn is_name_character(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "_-.%[]+".contains(c)
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ use vigilmon_api::api::access::ping::{
 use vigilmon_common::address::AddressClass;
 use vigilmon_common::heartbeat::{
     AGENT_MAX, IgnoredInput, Method, Report, Signal, failure_message, is_uuid, output_excerpt,
-    slug, stored_output,
+    slug, stored_output, unrecognized_message,
 };
 use vigilmon_common::name::Name;
 use vigilmon_engine::metrics::HttpMetrics;
@@ -361,7 +361,10 @@ fn merge_reports(path: Option<Signal>, query: &Report, body: Report) -> MergedRe
     MergedReport {
         signal: signal.unwrap_or(default),
         rid: query.rid.clone().or(body.rid),
-        message: message.or(unrecognized).and_then(failure_message),
+        message: match unrecognized {
+            Some(result) => failure_message(&unrecognized_message(result, message)),
+            None => message.and_then(failure_message),
+        },
         unclear: unclear.filter(matters).collect(),
     }
 }

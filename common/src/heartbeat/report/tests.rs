@@ -95,15 +95,15 @@ fn the_worst_of_several_parameters_wins() {
 
 #[test]
 fn an_invalid_value_is_reported_once_with_the_valid_ones() {
-    let state = "counted invalid status as a failure: use up, down or start";
+    let state = "counted unrecognized status as a failure: use up, down or start";
     assert_eq!(warnings("status=purple&status=green"), [state]);
     // A number is ambiguous: 1 means failure as an exit code, but success as a boolean.
     assert_eq!(warnings("status=1"), [state]);
     assert_eq!(
         warnings("exit_code=many&success=perhaps"),
         [
-            "counted invalid exit_code as a failure: use an integer",
-            "counted invalid success as a failure: use true or false"
+            "counted unrecognized exit_code as a failure: use an integer",
+            "counted unrecognized success as a failure: use true or false"
         ]
     );
     for nothing in [
@@ -118,21 +118,69 @@ fn an_invalid_value_is_reported_once_with_the_valid_ones() {
 }
 
 #[test]
-fn only_a_query_value_that_may_mean_a_failure_is_unrecognized() {
+fn only_a_value_that_may_mean_a_failure_is_unrecognized() {
     let first = Report::of_query("status=Cancelled&exit_code=KILL").unrecognized;
-    assert_eq!(first.as_deref(), Some("unrecognized status=Cancelled"));
+    assert_eq!(first.as_deref(), Some("status=Cancelled"));
     let harmless = HARMLESS_VALUES.map(|it| format!("status={}", it.to_uppercase()));
-    let others = ["status=", "s=newsletter", "exit_code=ok", "success=done"];
-    for query in harmless.iter().map(String::as_str).chain(others) {
-        let report = Report::of_query(query);
-        assert_eq!(
-            (report.signal, report.unrecognized),
-            (None, None),
-            "{query}"
-        );
+    let others = ["s=newsletter", "exit_code=ok", "success=done"];
+    for text in harmless.iter().map(String::as_str).chain(others) {
+        assert_eq!(Report::of_query(text), Report::default(), "{text}");
+        let body = Report::of_body(FORM, text.as_bytes());
+        assert_eq!(body, Report::default(), "{text}");
     }
-    let body = Report::of_body(FORM, b"status=purple&exit_code=killed");
-    assert_eq!(body.unrecognized, None);
+    for text in [
+        "status=firing",
+        "state=Alerting",
+        "state=ready",
+        "success=42",
+    ] {
+        assert!(Report::of_query(text).unrecognized.is_some(), "{text}");
+        let body = Report::of_body(FORM, text.as_bytes());
+        assert_eq!(body, Report::default(), "{text}");
+    }
+}
+
+#[test]
+fn a_result_is_read_from_any_body_whatever_its_content_type() {
+    let (failure, success) = (Ok(Signal::Fail), Ok(Signal::Success));
+    for (body, expected) in [
+        (r#"{"status": "timed-out"}"#, Err("status=timed-out")),
+        (r#"{"status": 500}"#, Err("status=500")),
+        (r#"{"success": -1}"#, Err("success=-1")),
+        (r#"{"exit_code": "SIGKILL"}"#, Err("exit_code=SIGKILL")),
+        (r#"{"status": "ok then=no"}"#, Err("status=ok then=no")),
+        (r#"{"status": "failed", "msg": "no "shop""}"#, failure),
+        (r#"{"msg": "no [a] "b"", "status": "failed"}"#, failure),
+        (r#"{"a": "b"c", "status": "failed", "d": "e"f"}"#, failure),
+        (r#"{"status": "ok", "msg": "a "b", state: odd"}"#, success),
+        (r#"{"status": "fail",}"#, failure),
+        (r#"{"status": "fai"#, Err("status=fai")),
+        (r#"{\"status\":\"failed\"}"#, failure),
+        ("{'job': 'a', 'Status': 'failed'}", failure),
+        ("{'error': '[Errno 2] a', 'status': 'failed'}", failure),
+        ("{'status': 'done in part'}", Err("status=done in part")),
+        ("{'success': True, 'exit_code': null}", success),
+        ("{“status”: “failed”}", failure),
+        ("'{status:failed}'", failure),
+        ("{\r\n  exit_code: 3\r\n}", Ok(Signal::Exit(3))),
+        ("status=failed", failure),
+        ("status=failed&msg=cp a && rm b", failure),
+        ("status=ok&msg=cp a && rm b", success),
+        ("status=ok duration=3s", success),
+        ("status=ok, duration=3s", success),
+        ("status=ok ; n=1", success),
+        ("status=\"ok\"\tduration=3s", success),
+        ("STATUS=ok\r\n3 files copied", success),
+        ("status=done with errors", Err("status=done with errors")),
+        ("status=done in part n=3", Err("status=done in part")),
+    ] {
+        for content_type in ["application/json", FORM, "text/plain", ""] {
+            let report = Report::of_body(content_type, body.as_bytes());
+            let unrecognized = report.unrecognized.as_deref().unwrap_or_default();
+            let found = report.signal.ok_or(unrecognized);
+            assert_eq!(found, expected, "{content_type} {body}");
+        }
+    }
 }
 
 #[test]
@@ -148,12 +196,15 @@ fn an_empty_value_is_reported() {
             "ignored empty success (possibly an unset variable): use true or false"
         ]
     );
-    let form = Report::of_body(FORM, b"exit_code=");
-    assert_eq!((form.signal, form.unclear.len()), (None, 1));
+    for body in ["exit_code=", "status= duration=3s", "exit_code=\n3 files"] {
+        let form = Report::of_body(FORM, body.as_bytes());
+        assert_eq!((form.signal, form.unclear.len()), (None, 1), "{body}");
+        assert_eq!(form.unrecognized, None, "{body}");
+    }
 }
 
 #[test]
-fn malformed_json_is_reported() {
+fn malformed_json_without_a_readable_result_is_reported() {
     let diagnose = |content_type: &str, body: &str| {
         let report = Report::of_body(content_type, body.as_bytes());
         assert_eq!(report.signal, None, "{body}");
@@ -161,12 +212,7 @@ fn malformed_json_is_reported() {
         unclear.collect::<Vec<_>>()
     };
     let broken = ["ignored the parameters in the body: invalid JSON"];
-    for body in [
-        "{'status': 'fail'}",
-        r#"{"status": "fail",}"#,
-        r#"{"status": "fai"#,
-        "{exit_code: 3}",
-    ] {
+    for body in ["{'last': {'status': 'fail'}}", "{'a': [1], 'exit_code': 3}"] {
         for content_type in ["application/json", FORM, ""] {
             assert_eq!(
                 diagnose(content_type, body),
@@ -175,7 +221,7 @@ fn malformed_json_is_reported() {
             );
         }
     }
-    assert_eq!(diagnose("application/json", "status=fail"), broken);
+    assert_eq!(diagnose("application/json", "job=a&status=fail"), broken);
     for log in [
         "{'files': 3}",
         "{3 files, status unknown}",
@@ -275,7 +321,7 @@ fn a_log_body_is_not_parsed_as_a_report() {
         ("application/json", r#"[{"status": "failed"}]"#),
         (FORM, "GET /jobs?all=1&status=down&page=2 HTTP/1.1"),
         (FORM, "3 files\nexit_code=1&status=down"),
-        ("text/plain", "status=down"),
+        ("text/plain", "job=a status=down"),
         ("multipart/form-data; boundary=x", "not parts"),
     ] {
         let report = Report::of_body(content_type, body.as_bytes());
@@ -329,14 +375,15 @@ fn the_docs_list_every_parameter_and_status() {
         };
         assert!(rows(expected).contains(&format!("`{word}`")), "{word}");
     }
-    for name in PARAMETERS.map(|it| it.0).into_iter().chain(HARMLESS_VALUES) {
+    let harmless = HARMLESS_VALUES.into_iter().chain(HARMLESS_IN_BODY);
+    for name in PARAMETERS.map(|it| it.0).into_iter().chain(harmless) {
         assert!(table.contains(&format!("`{name}`")), "{name}");
     }
 }
 
 proptest! {
     #[test]
-    fn arbitrary_input_never_panics(query in ".{0,60}", start in "--x|[{]|a=b&", rest in ".{0,60}") {
+    fn arbitrary_input_never_panics(query in ".{0,60}", start in "--x|[{]|a=b&|state=|[{]state:", rest in ".{0,60}") {
         let _ = Report::of_query(&query);
         for content_type in [FORM, "multipart/form-data", ""] {
             let _ = Report::of_body(content_type, format!("{start}{rest}").as_bytes());

@@ -102,6 +102,30 @@ receivers:
 }
 
 #[test]
+fn the_watchdog_recipe_keeps_its_heartbeat_up() {
+    let up = Up::start(&Options::coordinator());
+    let cli = up.cli();
+    let url = ok(&cli, "heartbeat add prometheus --every 3m --grace 1m");
+    let recipe = blocks(MANUAL, "yaml")[1]
+        .replace(
+            "route:\n",
+            "route:\n  receiver: watchdog\n  group_wait: 0s\n",
+        )
+        .replace("_interval: 1m", "_interval: 1s")
+        .replace("https://vigilmon.example.com/ping/TOKEN", url.trim());
+    let alertmanager = Alertmanager::with_config(&recipe);
+    let watchdog = json!([{"labels": {"alertname": "Watchdog"}, "endsAt": "2094-01-01T00:00:00Z"}]);
+    alertmanager.post("/api/v2/alerts", &watchdog);
+    wait::until_true_slow("the ping is repeated", WAIT_TIMEOUT, || {
+        cli.json(&["heartbeat", "show", "prometheus"])["pings"].as_u64() >= Some(2)
+    });
+    let shown = cli.json(&["heartbeat", "show", "prometheus"]);
+    assert_eq!(shown["status"], "up");
+    assert!(ok(&cli, "heartbeat body prometheus 1").contains(r#""status":"firing""#));
+    assert_eq!(cli.rows(&["incident", "list"]).len(), 0);
+}
+
+#[test]
 fn the_snippet_connects_alertmanager() {
     let fixture = Fixture::with_email();
     let operator = Visitor::operator(&fixture.up);

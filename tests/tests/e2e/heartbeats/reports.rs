@@ -63,14 +63,10 @@ fn pings_written_for_other_tools_keep_their_meaning() {
         assert_eq!(signals(&shown)[0], signal, "{query} {more:?}");
     }
     let response = curl(&[&format!("{url}?status=purple")]);
-    let expected = "OK; counted invalid status as a failure: use up, down or start";
+    let expected = "OK; counted unrecognized status as a failure: use up, down or start";
     assert_eq!(response, expected);
     assert_eq!(signals(&fixture.show("job"))[0], "fail");
-    let response = curl(&["-d", "status=purple", &url]);
-    let expected = "OK; ignored invalid status: use up, down or start";
-    assert_eq!(response, expected);
-    assert_eq!(signals(&fixture.show("job"))[0], "success");
-    let response = curl(&["-H", json, "-d", "{'status': 'fail'}", &url]);
+    let response = curl(&["-H", json, "-d", "{'last': {'status': 'fail'}}", &url]);
     assert_eq!(
         response,
         "OK; ignored the parameters in the body: invalid JSON"
@@ -136,22 +132,58 @@ fn a_badly_joined_or_pasted_url_loses_no_ping() {
 }
 
 #[test]
-fn a_canceled_job_in_a_body_is_a_failure_unless_the_ping_has_a_result() {
+fn an_unrecognized_result_in_a_body_is_a_failure_unless_the_ping_has_another() {
     let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1h"]);
     for (suffix, body, signal) in [
         ("?state=tick", "", "success"),
+        ("?status=firing", "", "fail"),
+        ("", r#"{"status": "firing"}"#, "success"),
+        ("", r#"{"success": 42}"#, "success"),
+        ("", "status=ok duration=3s", "success"),
         ("", "status=cancelled", "fail"),
         ("", r#"{"state": "ABORTED"}"#, "fail"),
         ("?status=running", "status=exit-code", "fail"),
         ("", r#"{"status": "killed", "success": true}"#, "success"),
         ("", "status=timed_out&exit_code=0", "exit 0"),
         ("/0", "status=canceled", "exit 0"),
-        ("", "exit_code=killed", "success"),
+        ("", "exit_code=killed", "fail"),
     ] {
-        curl(&["-d", body, &format!("{url}{suffix}")]);
+        let response = curl(&["-d", body, &format!("{url}{suffix}")]);
         assert_eq!(signals(&fixture.show("job"))[0], signal, "{suffix} {body}");
+        assert_eq!(response == "OK", signal != "fail", "{body}: {response}");
     }
+}
+
+#[test]
+fn no_failure_report_in_a_body_resolves_an_incident() {
+    let fixture = HeartbeatFixture::start();
+    let url = fixture.add("job", &["--every", "1h"]);
+    curl(&[&format!("{url}/fail")]);
+    fixture.wait_for("incident.opened", "job");
+    for body in [
+        r#"{"status": "failed", "msg": "database "shop" does not exist"}"#,
+        "{'status': 'failed'}",
+        "status=failed&msg=cp a && rm b",
+        "status=completed with errors",
+        r#"{"status": 500}"#,
+        r#"{"exit_code": "SIGKILL"}"#,
+        r#"{"status": "timed-out", "message": "after 1h"}"#,
+    ] {
+        for content_type in ["application/x-www-form-urlencoded", "text/plain"] {
+            let header = format!("Content-Type: {content_type}");
+            curl(&["-H", &header, "-d", body, &url]);
+            assert_eq!(fixture.show("job")["status"], "down", "{header} {body}");
+        }
+    }
+    assert_eq!(
+        fixture.show("job")["reason"],
+        "the job reported a failure: unrecognized `status=timed-out` (ping /0 if this is a success): after 1h"
+    );
+    curl(&["-d", "status=idle", &format!("{url}/0")]);
+    fixture.wait_for("incident.resolved", "job");
+    let events = fixture.webhook_events("job");
+    assert_eq!(events, ["incident.opened", "incident.resolved"]);
 }
 
 #[test]

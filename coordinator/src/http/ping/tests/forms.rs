@@ -233,11 +233,7 @@ async fn ping_formats_of_other_tools_keep_their_meaning() {
         ("/finish", "OK", Signal::Success),
         ("/fail?status=up", "OK", Signal::Fail),
         ("/start?status=purple", "OK", Signal::Start),
-        (
-            "?status=running",
-            "OK; ignored invalid status: use up, down or start",
-            Signal::Success,
-        ),
+        ("?status=running", "OK", Signal::Success),
         (
             "?exit_code=",
             "OK; ignored empty exit_code (possibly an unset variable): use an integer",
@@ -270,22 +266,31 @@ async fn an_unrecognized_value_in_the_query_is_a_failure_that_quotes_it() {
     let heartbeat = fixture.heartbeat("nightly").await;
     let path = format!("/ping/{}", heartbeat.token);
     let cases = [
-        ("status=cancelled", "unrecognized status=cancelled"),
-        ("STATE=exit-code", "unrecognized state=exit-code"),
-        ("status=1", "unrecognized status=1"),
-        ("exit_code=KILL", "unrecognized exit_code=KILL"),
-        ("success=perhaps", "unrecognized success=perhaps"),
-        ("status=running&state=a%0Ab", "unrecognized state=a b"),
-        ("status=cancelled&msg=by+ana", "by ana"),
-    ];
-    for (query, _) in cases {
+        ("status=cancelled", "status=cancelled", ""),
+        ("STATE=exit-code", "state=exit-code", ""),
+        ("status=1", "status=1", ""),
+        ("exit_code=KILL", "exit_code=KILL", ""),
+        ("success=perhaps", "success=perhaps", ""),
+        ("status=running&state=a%0Ab", "state=a", ""),
+        (
+            "status=cancelled&msg=by+ana",
+            "status=cancelled",
+            ": by ana",
+        ),
+    ]
+    .map(|(query, result, message)| {
+        let text = format!("unrecognized `{result}` (ping /0 if this is a success){message}");
+        (query, text)
+    });
+    for (query, _) in &cases {
         let response = fixture.request("GET", &format!("{path}?{query}")).await;
         assert_eq!(response.status, 200, "{query}");
         assert!(response.body.contains("as a failure"), "{response:?}");
     }
     let pings = fixture.pings(heartbeat.id).await;
     let stored = Vec::from_iter(pings.iter().map(|it| (it.signal, it.message.as_deref())));
-    assert_eq!(stored, cases.map(|(_, text)| (Signal::Fail, Some(text))));
+    let expected = cases.each_ref().map(|(_, it)| (Signal::Fail, Some(&**it)));
+    assert_eq!(stored, expected);
     fixture.stop().await;
 }
 
