@@ -59,7 +59,9 @@ pub use interface::{
     StoredBody, Unobserved, View,
 };
 pub use marks::{Mark, marks};
-pub use output::{last_output_line, output_excerpt, redacted_output, stored_output};
+pub use output::{
+    last_output_line, output_excerpt, redacted_output, stored_output, without_ping_secret,
+};
 pub use ping::{AGENT_MAX, MESSAGE_MAX, Method, Ping, Signal, failure_message, is_rid};
 pub use ping_gaps::{PingGap, ping_gaps};
 pub use report::{IgnoredInput, Report, unrecognized_message};

@@ -119,6 +119,33 @@ fn with_last_lines(
     select(&mut lines)
 }
 
+/// Replaces a ping's own token or key with `…`, ignoring case and the NULs of UTF-16 without a BOM.
+#[must_use]
+pub fn without_ping_secret(output: &[u8], secret: &str) -> Vec<u8> {
+    let after_secret = |text| {
+        secret.bytes().try_fold(text, |rest: &[u8], byte| {
+            let (first, rest) = rest.split_first()?;
+            first
+                .eq_ignore_ascii_case(&byte)
+                .then(|| rest.trim_prefix(b"\0"))
+        })
+    };
+    let (mut masked, mut rest) = (Vec::with_capacity(output.len()), output);
+    while let Some((first, tail)) = rest.split_first() {
+        rest = match after_secret(rest).filter(|_| !secret.is_empty()) {
+            Some(after) => {
+                masked.extend("…".as_bytes());
+                after
+            }
+            None => {
+                masked.push(*first);
+                tail
+            }
+        };
+    }
+    masked
+}
+
 /// A stored body for someone who must not see ping URLs. Only the lines with one are changed, and
 /// the word after an omission, which can be the end of one.
 #[must_use]

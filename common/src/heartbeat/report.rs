@@ -31,7 +31,7 @@ use url::form_urlencoded;
 use vigilmon_model::text::{is_paste_artifact, truncate_chars};
 use vigilmon_model::{form_data, scalar};
 
-use super::{BODY_KEPT_MAX, Signal, is_rid};
+use super::{BODY_KEPT_MAX, Signal, is_rid, without_ping_secret};
 
 /// The values of `status` and `state`. `running` is omitted as ambiguous: it means healthy for a
 /// service, but started for a job.
@@ -279,6 +279,15 @@ impl Report {
             report.unclear.retain(|warning| !warning.is_of_run());
         }
         report
+    }
+
+    /// Masks the ping's own token or key in the texts that a failure message can quote.
+    #[must_use]
+    pub fn without_secret(mut self, secret: &str) -> Self {
+        for text in self.message.iter_mut().chain(&mut self.unrecognized) {
+            *text = String::from_utf8_lossy_owned(without_ping_secret(text.as_bytes(), secret));
+        }
+        self
     }
 
     /// Reads the parameters of a JSON object. Returns whether it has a result, or `None` if `text` is not

@@ -82,8 +82,10 @@ struct Inner {
 }
 
 /// A ping with a valid URL and method, whose body has not been read yet.
-struct AcceptedPing {
+struct AcceptedPing<'a> {
     ping: InFlightPing,
+    /// The token or key in the path.
+    secret: Cow<'a, str>,
     signal: Option<Signal>,
     /// The values from the query string.
     report: Report,
@@ -184,11 +186,11 @@ impl Pings {
         response(&head, result, is_complete, is_kuma)
     }
 
-    async fn begin(
+    async fn begin<'a>(
         &self,
         head: &Parts,
-        call: Option<PingPath<'_>>,
-    ) -> Result<AcceptedPing, PingError> {
+        call: Option<PingPath<'a>>,
+    ) -> Result<AcceptedPing<'a>, PingError> {
         let call = call.ok_or(PingError::Unknown)?;
         let method = method(&head.method).ok_or(PingError::Method(METHODS))?;
         if matches!(method, Method::Get | Method::Head) && is_link_preview(&head.headers) {
@@ -196,10 +198,15 @@ impl Pings {
             return Err(PingError::Rejected(StatusCode::FORBIDDEN, PREVIEW.into()));
         }
         let query = head.uri.query().unwrap_or_default();
-        let found = match &call.heartbeat {
-            HeartbeatRef::Token(token) => self.find_token(token).ok_or(SlugRejection::UnknownKey),
-            HeartbeatRef::Slug { key, slug: text } => self.0.access.find_slug(key, &slug(text)),
-            HeartbeatRef::Invalid => Err(SlugRejection::UnknownKey),
+        let (secret, found) = match &call.heartbeat {
+            HeartbeatRef::Token(token) => (
+                token,
+                self.find_token(token).ok_or(SlugRejection::UnknownKey),
+            ),
+            HeartbeatRef::Slug { key, slug: text } => {
+                (key, self.0.access.find_slug(key, &slug(text)))
+            }
+            HeartbeatRef::Invalid => return Err(PingError::Unknown),
         };
         // Reveal nothing else to unauthorized callers.
         if found == Err(SlugRejection::UnknownKey) {
@@ -237,6 +244,7 @@ impl Pings {
         Ok(AcceptedPing {
             is_body_log,
             ping: self.0.access.begin_ping(target.id),
+            secret: secret.clone(),
             signal,
             report: match call.is_kuma {
                 true => Report::of_kuma_query(query),
@@ -294,7 +302,7 @@ impl Pings {
 
     async fn store(
         &self,
-        accepted: AcceptedPing,
+        accepted: AcceptedPing<'_>,
         headers: &HeaderMap,
         from: IpAddr,
         read: body::ReceivedBody,
@@ -306,14 +314,18 @@ impl Pings {
             true => Report::default(),
             false => Report::of_body(content_type.unwrap_or_default(), &read.held),
         };
-        let merged = merge_reports(accepted.signal, &accepted.report, of_body);
+        // After parsing, which the mask could affect, and before a cut could leave part of the secret.
+        let [of_query, of_body] =
+            [accepted.report, of_body].map(|it| it.without_secret(&accepted.secret));
+        let read = read.without_secret(&accepted.secret);
+        let merged = merge_reports(accepted.signal, &of_query, of_body);
         let excerpt = || output_excerpt(&read.held);
         let message = merged
             .signal
             .is_failure()
             .then(|| merged.message.or_else(excerpt))
             .flatten();
-        let (body, body_size) = body_to_store(accepted.report.message, &read);
+        let (body, body_size) = body_to_store(of_query.message, &read);
         let request = PingRequest {
             signal: merged.signal,
             rid: merged.rid,

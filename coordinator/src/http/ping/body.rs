@@ -12,7 +12,7 @@ use futures_util::future::{Either, select};
 use http_body_util::BodyExt;
 use hyper::body::Body;
 use tokio::time::sleep;
-use vigilmon_common::heartbeat::BODY_KEPT_MAX;
+use vigilmon_common::heartbeat::{BODY_KEPT_MAX, without_ping_secret};
 use vigilmon_common::text;
 
 /// The time allowed for the body after the headers. A ping can delay a heartbeat deadline by this
@@ -41,16 +41,26 @@ pub(super) struct ReceivedBody {
 impl ReceivedBody {
     /// Converts UTF-16 with a BOM, which Windows PowerShell writes. The declared charset is ignored,
     /// because a wrong one could turn a failure into a success.
-    pub(super) fn into_utf8(mut self) -> Self {
-        if let Some(text) = text::from_utf16(&self.held) {
-            // A size above the limit marks an unread rest, so the conversion must not cross it.
-            if self.size <= BODY_READ_MAX {
-                let size = self.size - self.held.len() as u64 + text.len() as u64;
-                self.size = size.min(BODY_READ_MAX);
-            }
-            self.held = text.into();
+    pub(super) fn into_utf8(self) -> Self {
+        match text::from_utf16(&self.held) {
+            Some(text) => self.with_held(text.into()),
+            None => self,
         }
-        self
+    }
+
+    /// Masks the ping's own token or key.
+    pub(super) fn without_secret(self, secret: &str) -> Self {
+        let masked = without_ping_secret(&self.held, secret);
+        self.with_held(masked.into())
+    }
+
+    fn with_held(mut self, held: Bytes) -> Self {
+        // A size above the limit marks an unread rest, so the change must not cross it.
+        if self.size <= BODY_READ_MAX {
+            let size = self.size - self.held.len() as u64 + held.len() as u64;
+            self.size = size.min(BODY_READ_MAX);
+        }
+        Self { held, ..self }
     }
 }
 

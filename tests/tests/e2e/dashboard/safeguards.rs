@@ -97,33 +97,36 @@ fn viewers_and_channels_get_no_ping_url_from_a_job() {
             vigilmon_tests::receiver::SECRET
         ),
     );
-    let hidden = url.replace("/ping/", "/pi\u{1b}[0m\u{200b}ng/");
+    let other = ok(&cli, "heartbeat add other --every 1h");
+    let (other, other_token) = (other.trim(), other.trim().rsplit('/').next().unwrap());
+    let is_redacted = |text: &str| !text.contains(token) && !text.contains(other_token);
+    let hidden = other.replace("/ping/", "/pi\u{1b}[0m\u{200b}ng/");
     let log = format!("+ curl {url}/start\r\n\u{1b}[31mkept\n+ curl {hidden}\n");
-    ping(&format!("{url}/fail?msg=curl+{url}+failed"), log.as_bytes());
+    ping(
+        &format!("{url}/fail?msg=curl+{other}+failed"),
+        log.as_bytes(),
+    );
     let alert = receiver
         .wait_for("hook", "the alert", WAIT_TIMEOUT, |_| true)
         .body
         .to_string();
     assert!(
-        alert.contains("/ping/… failed") && !alert.contains(token),
+        alert.contains("/ping/… failed") && is_redacted(&alert),
         "{alert}"
     );
 
-    assert!(last_body(&cli).ends_with(&log));
+    assert!(last_body(&cli).ends_with(&log.replace(token, "…")));
     let secret = ok(&cli, "token add --role viewer");
     let viewer = up.cli().env("VIGILMON_TOKEN", secret.trim());
     let body = last_body(&viewer);
     assert!(
-        body.contains("/ping/…\r\n") && body.contains("kept") && !body.contains(token),
+        body.contains("/ping/…\r\n") && body.contains("kept") && is_redacted(&body),
         "{body}"
     );
     let viewer = Visitor::with_token(&up, secret.trim());
     for path in ["/heartbeats/job", &incident_page(&up)] {
         let page = viewer.open(path).shows("kept").body;
-        assert!(
-            !page.contains(token) && !page.contains(" stored<"),
-            "{page}"
-        );
+        assert!(is_redacted(&page) && !page.contains(" stored<"), "{page}");
     }
 }
 

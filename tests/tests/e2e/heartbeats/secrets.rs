@@ -17,6 +17,46 @@ use crate::fixture::{ADDRESS, HOOK, MAIL, WAIT_TIMEOUT};
 const MISSED: &str = "MISSED: job heartbeat";
 
 #[test]
+fn the_token_or_key_of_a_ping_is_masked_in_its_output() {
+    let fixture = HeartbeatFixture::start();
+    let url = fixture.add("job", &["--every", "1h"]);
+    let (_, token) = url.rsplit_once('/').unwrap();
+    let key = fixture.cli.ok(&["heartbeat", "key"]);
+    let slug = fixture.up.url(&format!("/ping/s/{}/job", key.trim()));
+    let mut number = 0;
+    for (url, secret) in [(&url, token), (&slug, key.trim())] {
+        // The message and the stored end of a long body would each be cut within the secret.
+        let (message, long) = ("x".repeat(145), "x".repeat(1_985));
+        for (query, body) in [
+            (String::new(), format!("+ TOKEN={secret}\n")),
+            (String::new(), secret.to_uppercase()),
+            (
+                String::new(),
+                secret.chars().flat_map(|it| [it, '\0']).collect(),
+            ),
+            (String::new(), format!("{long}{secret}{}", long.repeat(9))),
+            (String::new(), format!(r#"{{"msg": "{message}{secret}"}}"#)),
+            (format!("?msg={message}{secret}"), String::new()),
+        ] {
+            let url = format!("{url}/fail{query}");
+            let response = send(Method::POST, &url, "text/plain", body.as_bytes());
+            assert_eq!(response.unwrap().status, 200);
+            number += 1;
+            let stored = fixture
+                .cli
+                .ok(&["heartbeat", "body", "job", &number.to_string()]);
+            let shown = format!("{stored} {}", fixture.show("job")["last_message"]);
+            let start = secret[..12].to_lowercase();
+            assert!(stored.contains('…'), "{stored}");
+            assert!(!shown.to_lowercase().contains(&start), "{shown}");
+        }
+    }
+    let opened = fixture.wait_for("incident.opened", "job");
+    let reason = opened.body["data"]["reason"]["text"].as_str().unwrap();
+    assert!(reason.ends_with("+ TOKEN=…"), "{reason}");
+}
+
+#[test]
 fn a_ping_token_appears_in_no_log_notification_export_or_viewer_page() {
     let channels = Channels::start();
     let mut fixture = HeartbeatFixture::start_with(|options, _| {
