@@ -78,7 +78,7 @@ pub use vigilmon_model::text::is_paste_artifact;
 pub const EVERY_MIN: Duration = Duration::from_secs(1);
 /// The maximum interval, grace period and run time. Over a year, to allow yearly jobs.
 pub const SPAN_MAX: Duration = Duration::from_secs(400 * 86_400);
-/// The default grace period of a cron schedule. For an interval, it is zero.
+/// The default grace period of a cron schedule, and the longest default for an interval.
 pub const CRON_GRACE_DEFAULT: Duration = Duration::from_secs(600);
 /// The number of pings retained per heartbeat.
 pub const PINGS_KEPT: usize = 100;

@@ -73,6 +73,7 @@ mod tests {
             diff_lines(&every(3600), &after),
             [
                 "every 1h -> 25h",
+                "grace 6m -> 10m",
                 "max_run  -> 2h",
                 "post_only false -> true",
                 "labels  -> team=web",
@@ -89,12 +90,12 @@ mod tests {
             ..every(1)
         };
         assert_eq!(
-            diff_lines(&every(90_000), &cron),
+            diff_lines(&every(3600), &cron),
             [
-                "every 25h -> ",
+                "every 1h -> ",
                 "cron  -> 0 2 * * *",
                 "tz  -> UTC",
-                "grace 0s -> 10m"
+                "grace 6m -> 10m"
             ]
         );
     }

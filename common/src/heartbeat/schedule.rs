@@ -26,7 +26,7 @@ use vigilmon_model::text::excerpt;
 use vigilmon_model::time::Time;
 use vigilmon_model::zones;
 
-use super::{CRON_GRACE_DEFAULT, EARLY_MAX};
+use super::{CRON_GRACE_DEFAULT, EARLY_MAX, proposed_grace};
 
 mod calendars;
 mod diagnosis;
@@ -51,9 +51,9 @@ pub enum Schedule {
 impl Schedule {
     /// The grace period that applies unless one is configured.
     #[must_use]
-    pub const fn default_grace(&self) -> Duration {
+    pub fn default_grace(&self) -> Duration {
         match self {
-            Self::Every(_) => Duration::ZERO,
+            Self::Every(every) => proposed_grace(*every).min(CRON_GRACE_DEFAULT),
             Self::Cron(_) => CRON_GRACE_DEFAULT,
         }
     }

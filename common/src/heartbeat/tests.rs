@@ -53,6 +53,7 @@ fn every(span: Duration) -> HeartbeatDraft {
     HeartbeatDraft {
         name: Some("nightly_cleanup".to_owned()),
         every: Some(span),
+        grace: Some(Duration::ZERO),
         ..HeartbeatDraft::default()
     }
 }

@@ -113,6 +113,15 @@ pub fn edited_noting(
         // draft with both.
         (draft.every, draft.cron) = (Some(every), None);
     }
+    let sets_grace = |path: &&str| ["spec", "spec.grace"].contains(path);
+    if matches!(stored.schedule, Schedule::Every(_))
+        && stored.grace.is_zero()
+        && draft.cron.is_some()
+        && !paths.iter().any(sets_grace)
+    {
+        // Without a grace period, a cron schedule would page at every run.
+        draft.grace = None;
+    }
     draft
 }
 

@@ -34,8 +34,9 @@ pub static HEARTBEAT: Table<v1::HeartbeatSpec> = Table {
             .default(|_| TIME_ZONE_DEFAULT)
             .flag("--tz <ZONE>"),
         key("grace", Duration(spec!(grace)), "Grace period: how late a ping may be before an incident opens")
-            .default(|spec| if matches!(spec.schedule, Some(Schedule::Cron(_))) { "10m" } else { "0s" })
-            .default_text("0s with an interval, 10m with a cron schedule")
+            // Exports always have an interval's grace period, because older versions assume 0s.
+            .default(|spec| if matches!(spec.schedule, Some(Schedule::Cron(_))) { "10m" } else { "" })
+            .default_text("a tenth of the interval, from 1m to 10m; half of an interval below 2m; 10m with a cron schedule")
             .flag("--grace <DURATION>"),
         key("max_run", Duration(spec!(max_run)),
             "Maximum duration of a run, from its start ping to its final ping; 0s means no limit")

@@ -99,6 +99,11 @@ fn every_snippet_retries_refused_connections_for_30_s() {
 
 #[test]
 fn a_job_runs_often_enough_for_its_period() {
+    assert_has_line(&every(300), "kubernetes", "schedule: \"*/5 * * * *\"");
+    let every = |seconds| HeartbeatSpec {
+        grace: Duration::ZERO,
+        ..every(seconds)
+    };
     assert_has_line(&every(90_000), "kubernetes", "schedule: \"0 2 * * *\"");
     assert_has_line(&every(300), "kubernetes", "schedule: \"*/4 * * * *\"");
     assert_has_line(&every(3_600), "github-actions", "- cron: \"*/30 * * * *\"");

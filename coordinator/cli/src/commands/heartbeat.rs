@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use vigilmon_common::duration;
-use vigilmon_common::heartbeat::{TIME_ZONE_DEFAULT, proposed_grace};
+use vigilmon_common::heartbeat::TIME_ZONE_DEFAULT;
 use vigilmon_common::name::Name;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::heartbeat_spec::Schedule;
@@ -320,28 +320,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     }
     args.flags.warn_of_empty_values();
     warn_of_utc(&args.flags, &created);
-    if !args.flags.has("grace") {
-        warn_of_missing_grace(&created);
-    }
     Ok(exit::DONE)
-}
-
-/// An interval has no grace period by default, so a job whose run time varies opens incidents.
-fn warn_of_missing_grace(created: &v1::Heartbeat) {
-    let schedule = created
-        .spec
-        .as_ref()
-        .and_then(|spec| spec.schedule.as_ref());
-    let Some(Schedule::Every(every)) = schedule else {
-        return;
-    };
-    let grace = proposed_grace(Duration::from_secs(every.seconds.unsigned_abs()));
-    output::note("warning: without --grace, a ping that is slightly late opens an incident");
-    output::note(&format!(
-        "hint: run `vigilmon heartbeat edit {} --grace {}`",
-        shell_word(&created.name),
-        duration::format(grace)
-    ));
 }
 
 /// Cron runs jobs in local time, whereas `--cron` defaults to UTC.

@@ -424,6 +424,7 @@ impl Mapping {
         match workload {
             Workload::Container(_) => {
                 base.push(("every", duration::format(self.every * CONTAINER_PASSES)));
+                base.push(("grace", "0s".to_owned()));
             }
             Workload::CronJob(CronJob {
                 schedule,

@@ -48,10 +48,11 @@ pub(in crate::engine) const fn secs(n: u64) -> Duration {
     Duration::from_secs(n)
 }
 
-/// A heartbeat with an interval of `n` seconds.
+/// A heartbeat with an interval of `n` seconds and no grace period.
 pub(in crate::engine) fn every(n: u64) -> HeartbeatDraft {
     HeartbeatDraft {
         every: Some(secs(n)),
+        grace: Some(Duration::ZERO),
         ..HeartbeatDraft::default()
     }
 }

@@ -121,7 +121,7 @@ fn an_absent_field_in_the_mask_gets_its_default() {
         "spec.labels",
     ];
     let changed = edited(&bare, &mask).unwrap();
-    assert_eq!((changed.grace, changed.max_run), (Duration::ZERO, None));
+    assert_eq!((changed.grace, changed.max_run), (CRON_GRACE_DEFAULT, None));
     assert!(!changed.post_only && changed.labels.is_empty());
     assert_eq!(changed.severity, Severity::Critical);
     let whole = edited(&with_spec(cron("0 2 * * *", "")), &["spec"]).unwrap();

@@ -326,16 +326,3 @@ fn several_heartbeats_or_monitors_are_paused_and_resumed_together() {
         assert_eq!(paused(), 0);
     }
 }
-
-#[test]
-fn an_interval_without_a_grace_period_is_added_with_a_warning() {
-    let up = Up::start(&Options::new());
-    let cli = up.cli();
-    let warning = run(&cli, "heartbeat add job --every 10m", 0).err;
-    assert!(warning.contains("edit job --grace 1m"), "{warning}");
-    assert_eq!(cli.json(&["heartbeat", "show", "job"])["grace_seconds"], 0);
-    for line in ["a --every 10m --grace 0s", "b --cron @daily"] {
-        let notes = run(&cli, &format!("heartbeat add {line}"), 0).err;
-        assert!(!notes.contains("--grace"), "{notes}");
-    }
-}

@@ -31,7 +31,7 @@ fn acknowledged_pings_survive_crashes_under_load_without_false_alerts() {
     let name = |job: usize| format!("job-{job:02}");
     let every = format!("{}s", HEARTBEAT_INTERVAL.as_secs());
     let urls: Vec<String> = (0..JOBS)
-        .map(|job| fixture.add(&name(job), &["--every", &every]))
+        .map(|job| fixture.add(&name(job), &["--every", &every, "--grace=0s"]))
         .collect();
     let ping_load = PingLoad::start(&urls, PING_DELAY);
     let started = Instant::now();
@@ -162,7 +162,7 @@ fn a_miss_is_notified_once_despite_a_crash_at(point: &str) {
         let armed = directory.join("armed");
         options.fault(&format!("{point}:0@{}", armed.display()))
     });
-    let url = fixture.add("job", &["--every", "5s"]);
+    let url = fixture.add("job", &["--every", "5s", "--grace=0s"]);
     ping(&url);
     let last = time(&fixture.show("job"), "last_ping_at");
     fs::write(fixture.up.directory().join("armed"), "").unwrap();

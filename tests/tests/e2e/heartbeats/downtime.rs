@@ -20,10 +20,10 @@ const ALIVE_MARK_INTERVAL: Duration = Duration::from_secs(5);
 fn a_ping_due_in_a_long_downtime_is_listed_without_an_alert_and_the_next_is_required() {
     let mut fixture = HeartbeatFixture::start();
     let every = Duration::from_secs(6);
-    let silent = fixture.add("silent", &["--every", "1s"]);
+    let silent = fixture.add("silent", &["--every", "1s", "--grace=0s"]);
     // Both are due during the downtime. Only `backup` is due again during the test.
     let due = [("reports", "20s"), ("backup", "6s")];
-    let due = due.map(|(name, every)| fixture.add(name, &["--every", every]));
+    let due = due.map(|(name, every)| fixture.add(name, &["--every", every, "--grace=0s"]));
     let later = fixture.add("later", &["--every", "1h"]);
     ping(&silent);
     let missed = fixture.wait_for("incident.opened", "silent");
@@ -93,7 +93,7 @@ fn a_ping_due_in_a_long_downtime_is_listed_without_an_alert_and_the_next_is_requ
 #[test]
 fn a_restore_does_not_report_downtime_from_before_the_backup_again() {
     let mut fixture = HeartbeatFixture::start();
-    let url = fixture.add("reports", &["--every", "10s"]);
+    let url = fixture.add("reports", &["--every", "10s", "--grace=0s"]);
     ping(&url);
     fixture.up.process().kill();
     wait_elapsed(Instant::now(), SHORT_DOWNTIME_MAX + Duration::from_secs(1));
@@ -129,7 +129,7 @@ fn a_restore_does_not_report_downtime_from_before_the_backup_again() {
 fn a_short_downtime_moves_the_deadline_by_its_length() {
     let mut fixture = HeartbeatFixture::start();
     let every = Duration::from_secs(5);
-    let url = fixture.add("job", &["--every", "5s"]);
+    let url = fixture.add("job", &["--every", "5s", "--grace=0s"]);
     let down = Duration::from_secs(4);
     let before = Instant::now();
     ping(&url);
@@ -154,7 +154,7 @@ fn a_short_downtime_moves_the_deadline_by_its_length() {
 fn no_ping_counts_as_missed_while_the_coordinator_is_frozen() {
     let mut fixture = HeartbeatFixture::start();
     let every = Duration::from_secs(5);
-    let url = fixture.add("job", &["--every", "5s"]);
+    let url = fixture.add("job", &["--every", "5s", "--grace=0s"]);
     // Freeze the coordinator in normal operation, not right after startup.
     ping(&url);
     fixture.wait_for("incident.opened", "job");
@@ -186,7 +186,7 @@ fn no_ping_counts_as_missed_while_the_coordinator_is_frozen() {
 fn a_ping_that_is_queued_during_a_brief_freeze_is_not_missed() {
     let mut fixture = HeartbeatFixture::start();
     let every = Duration::from_secs(2);
-    let url = fixture.add("job", &["--every", "2s"]);
+    let url = fixture.add("job", &["--every", "2s", "--grace=0s"]);
     for stall in [600, 1_000, 1_700, 2_500, 3_100].map(Duration::from_millis) {
         ping(&url);
         let pinged = Instant::now();

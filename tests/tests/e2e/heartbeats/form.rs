@@ -105,7 +105,7 @@ fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
     assert_eq!(saved.status, 303, "{}", saved.body);
     let stored = fixture.show("job");
     assert_eq!(stored["every_seconds"], 90_000);
-    assert_eq!(stored["grace_seconds"], 0);
+    assert_eq!(stored["grace_seconds"], 600);
     assert_eq!(stored["max_run_seconds"], serde_json::Value::Null);
     assert_eq!(stored["notify"], serde_json::json!([]));
     assert_eq!(stored["labels"], serde_json::json!({}));
@@ -174,7 +174,7 @@ fn a_conflicting_edit_shows_what_it_would_overwrite() {
     assert!(stale.body.contains("someone else changed these settings"));
     for change in [
         "<span>26h</span> → <strong>27h</strong>",
-        "<span>5m</span> → <strong>0s</strong>",
+        "<span>5m</span> → <strong>10m</strong>",
     ] {
         assert!(stale.body.contains(change), "{}", stale.body);
     }

@@ -94,7 +94,7 @@ fn an_overrun_notifies_while_running_and_resolves_on_completion() {
 #[test]
 fn a_job_that_starts_but_never_finishes_is_missed_with_that_reason() {
     let fixture = Fixture::with_email();
-    let url = add(&fixture, "rotate", &["--every", "4s"]);
+    let url = add(&fixture, "rotate", &["--every", "4s", "--grace=0s"]);
     // Each run has its own ID, as in the snippets.
     let mut run = 0;
     wait::until_true_slow(
@@ -129,7 +129,7 @@ fn a_job_that_starts_but_never_finishes_is_missed_with_that_reason() {
 #[test]
 fn a_heartbeat_incident_is_acknowledged_explained_and_resolved_manually() {
     let mut fixture = Fixture::with_email();
-    let url = add(&fixture, "backup", &["--every", "1s"]);
+    let url = add(&fixture, "backup", &["--every", "1s", "--grace=0s"]);
     ping(&url);
     let opened = fixture.wait_for("incident.opened", "backup");
     let id = opened.incident();
@@ -228,7 +228,9 @@ fn heartbeats_and_monitors_share_routes_and_one_namespace() {
 #[test]
 fn the_page_shows_a_gap_while_pings_are_missing_and_afterward() {
     let up = Up::start(&Options::coordinator());
-    let added = up.cli().json(&["heartbeat", "add", "job", "--every", "1s"]);
+    let added = up
+        .cli()
+        .json(&["heartbeat", "add", "job", "--every", "1s", "--grace=0s"]);
     let (url, visitor) = (added["ping_url"].as_str().unwrap(), Visitor::operator(&up));
     let page = || visitor.get("/heartbeats/job");
     let gap = || {

@@ -35,7 +35,7 @@ impl JobFixture {
         let cli = &scene.cli;
         cli.ok(&["channel", "add", "team", "--slack", &slack.url()]);
         cli.ok(&["channel", "add", "guild", "--discord", &discord.url()]);
-        let url = cli.ok(&["heartbeat", "add", name, "--every", "8s"]);
+        let url = cli.ok(&["heartbeat", "add", name, "--every", "8s", "--grace=0s"]);
         let url = url.trim().replace("/ping/", path);
         let application = start(&url);
         let fixture = Self {

@@ -4,7 +4,9 @@ use std::time::{Duration, Instant};
 
 use http::Method;
 use vigilmon_tests::background::{self, send};
+use vigilmon_tests::command_line::ok;
 use vigilmon_tests::ping_load::PingLoad;
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use super::{HeartbeatFixture, ping, pings, time, wait_elapsed};
@@ -17,7 +19,7 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 fn a_missed_heartbeat_notifies_once_after_its_interval_and_not_before() {
     let fixture = HeartbeatFixture::start();
     let every = Duration::from_secs(6);
-    let url = fixture.add("sync_inventory", &["--every", "6s"]);
+    let url = fixture.add("sync_inventory", &["--every", "6s", "--grace", "0s"]);
     assert_eq!(fixture.show("sync_inventory")["status"], "new");
     let mut before = Instant::now();
     // The whole loop takes longer than the interval.
@@ -50,11 +52,14 @@ fn a_missed_heartbeat_notifies_once_after_its_interval_and_not_before() {
 }
 
 #[test]
-fn an_interval_has_no_default_grace_period_and_25h_tolerates_a_daily_job() {
+fn an_interval_has_a_default_grace_period_and_alerts_after_one_missed_run() {
     let fixture = HeartbeatFixture::start();
     for (name, flags, due, deadline) in [
-        ("daily", &["--every", "25h"][..], 25 * 3600, 25 * 3600),
-        ("often", &["--every", "5m"][..], 300, 300),
+        ("daily", &["--every", "25h"][..], 90_000, 90_600),
+        ("hourly", &["--every", "1h"][..], 3600, 3960),
+        ("often", &["--every", "5m"][..], 300, 360),
+        ("fast", &["--every", "60s"][..], 60, 90),
+        ("strict", &["--every", "5m", "--grace", "0s"][..], 300, 300),
         ("lax", &["--every", "5m", "--grace", "90s"][..], 300, 390),
     ] {
         let url = fixture.add(name, flags);
@@ -73,10 +78,32 @@ fn an_interval_has_no_default_grace_period_and_25h_tolerates_a_daily_job() {
 }
 
 #[test]
+fn no_grace_period_survives_exports_and_edits_but_not_a_change_to_cron() {
+    let fixture = HeartbeatFixture::start();
+    let (cli, editor) = (&fixture.cli, Visitor::operator(&fixture.up));
+    let grace = |name| fixture.show(name)["grace_seconds"].clone();
+    let edit_in_form = |changes: &[(&str, &str)]| {
+        let path = "/heartbeats/form/edit";
+        let saved = editor.submit_form(path, &editor.get(path), changes);
+        saved.assert_saved();
+    };
+    for name in ["cli", "form"] {
+        fixture.add(name, &["--every", "1h", "--grace", "0s"]);
+    }
+    ok(cli, "heartbeat edit cli --every 2h");
+    edit_in_form(&[("every", "2h")]);
+    assert_eq!(ok(cli, "export").matches("grace: 0s").count(), 2);
+
+    ok(cli, "heartbeat edit cli --cron @daily");
+    edit_in_form(&[("kind", "cron"), ("cron", "@daily")]);
+    assert_eq!([grace("cli"), grace("form")], [600, 600]);
+}
+
+#[test]
 fn a_missed_ping_alert_shows_the_interval_and_the_age_of_the_last_ping() {
     let fixture = Fixture::with_email();
     let cli = &fixture.cli;
-    let url = cli.ok(&["heartbeat", "add", "nightly_cleanup", "--every", "3s"]);
+    let url = ok(cli, "heartbeat add nightly_cleanup --every 3s --grace 0s");
     ping(url.trim());
     let mail = fixture.wait_for_mail("MISSED: ", "nightly_cleanup");
     assert_eq!(mail.subject, "MISSED: nightly_cleanup heartbeat");

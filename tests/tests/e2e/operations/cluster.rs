@@ -208,7 +208,7 @@ fn with_hosts(options: Options, directory: &TempDir, reaches_receiver: bool) -> 
 
 /// Adds a heartbeat and returns the path of its ping URL.
 fn add_job(cli: &Cli, name: &str, every: &str) -> String {
-    let url = cli.ok(&["heartbeat", "add", name, "--every", every]);
+    let url = cli.ok(&["heartbeat", "add", name, "--every", every, "--grace=0s"]);
     url[url.find("/ping/").unwrap()..].trim().to_owned()
 }
 

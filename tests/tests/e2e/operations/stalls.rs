@@ -136,7 +136,7 @@ fn a_hang_that_ends_with_an_io_error_keeps_its_incident_across_a_restart() {
 fn slow_syncs_that_trap_the_heartbeat_owner_are_notified() {
     let (syncs, up) = start_embedded();
     let receiver = add_channels(&up);
-    let url = ok(&up.cli(), "heartbeat add job --every 15s");
+    let url = ok(&up.cli(), "heartbeat add job --every 15s --grace 0s");
     // A commit of more than 6 s counts as downtime, and recording that takes another commit.
     syncs.delay(Duration::from_secs(7));
     // The job's last ping starts the first of these commits, and may time out.

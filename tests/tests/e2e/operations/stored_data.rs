@@ -75,7 +75,53 @@ fn sample(format: impl Display, name: &str) -> PathBuf {
 fn recorded_output(format: u32) -> Value {
     let text =
         std::fs::read_to_string(sample(format, "output.json")).expect("the sample file exists");
-    serde_json::from_str(&text).expect("the sample is JSON")
+    let mut output: Value = serde_json::from_str(&text).expect("the sample is JSON");
+    for (name, value) in output.as_object_mut().expect("the sample is an object") {
+        if let Some(export) = value.as_str().filter(|_| name.contains("export")) {
+            *value = with_zero_grace(export).into();
+        }
+    }
+    output
+}
+
+/// Adds the `grace: 0s` of heartbeats with an interval, which exports omitted before 0.12.0.
+fn with_zero_grace(yaml: &str) -> String {
+    let (mut lines, mut section, mut result) = (yaml.lines().peekable(), "", String::new());
+    while let Some(line) = lines.next() {
+        result += &format!("{line}\n");
+        if !line.starts_with([' ', '-']) {
+            section = line;
+        }
+        if let ("heartbeats:", Some((indent, _))) = (section, line.split_once("every: "))
+            && !lines.peek().is_some_and(|it| it.contains("grace: "))
+        {
+            result += &format!("{indent}grace: 0s\n");
+        }
+    }
+    result
+}
+
+/// Asserts that a sample's own files, which have heartbeats without `grace`, give them the default grace
+/// period and change nothing else. `up` has applied `config.yaml` at its start.
+#[track_caller]
+fn assert_only_grace_changes(format: u32, up: &Up, expected: &Value) {
+    let cli = up.cli();
+    let original = std::fs::read_to_string(sample(format, "output.json")).unwrap();
+    let original: Value = serde_json::from_str(&original).unwrap();
+    let file = std::fs::read_to_string(sample(format, "config.yaml")).unwrap();
+    for text in [
+        &file,
+        original["export"].as_str().unwrap(),
+        original["export_with_secrets"].as_str().unwrap(),
+        &cli.ok(&["export"]),
+        &cli.ok(&["export", "--show-secrets"]),
+    ] {
+        assert_eq!(applied(&cli, text, "").out, "no changes\n", "{text}");
+    }
+    let mut expected = expected.clone();
+    let export = expected["export"].as_str().unwrap();
+    expected["export"] = export.replace("  grace: 0s\n", "  grace: 10m\n").into();
+    assert_same_settings(&expected, &cli);
 }
 
 /// A new directory with the sample's data directory in it.
@@ -603,7 +649,7 @@ fn a_data_directory_and_a_backup_of_format_35_keep_their_objectives_and_can_undo
             }
         }
 
-        let pruned = "heartbeats: [{name: backup, every: 1d, labels: {team: data}}]";
+        let pruned = "heartbeats: [{name: backup, every: 1d, grace: 0s, labels: {team: data}}]";
         applied(&cli, pruned, "");
         let (_, token) = recorded["pruned_ping"]
             .as_str()

@@ -162,7 +162,7 @@ heartbeats:
     assert_eq!(
         written,
         serde_json::json!({ "heartbeats": [
-            { "name": "plain", "every": "25h" },
+            { "name": "plain", "every": "25h", "grace": "0s" },
             { "name": "timed", "cron": "0 2 * * *" },
             {
                 "name": "strict", "cron": "15 3 * * mon-fri", "tz": "Asia/Kathmandu", "grace": "0s",

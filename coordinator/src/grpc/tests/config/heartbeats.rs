@@ -75,7 +75,7 @@ async fn heartbeats_are_created_once_and_keep_their_tokens() {
     let changed = client.apply(apply(changed)).await.unwrap().into_inner();
     assert_eq!(
         describe_steps(&changed.steps),
-        ["update heartbeat nightly every: 25h -> 1h post_only: false -> true"]
+        ["update heartbeat nightly every: 25h -> 1h grace: 10m -> 6m post_only: false -> true"]
     );
     assert_eq!(stored(&fixture)[0].tokens, created[0].tokens);
     fixture.stop().await;

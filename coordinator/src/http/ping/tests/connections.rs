@@ -104,6 +104,7 @@ async fn a_ping_delayed_by_the_connection_limit_is_not_missed() {
     let every = Duration::from_secs(1);
     let draft = HeartbeatDraft {
         every: Some(every),
+        grace: Some(Duration::ZERO),
         ..HeartbeatDraft::default()
     };
     let heartbeat = fixture.heartbeat_with("often", draft).await;

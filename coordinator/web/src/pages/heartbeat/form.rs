@@ -27,7 +27,7 @@ const SCHEDULE_HINT: &str = "A new schedule starts when you save it.";
 
 const GRACE: FieldLayout = field_layout("grace", "Grace period")
     .in_seconds()
-    .default_text("none (10m for cron)")
+    .default_text("automatic, up to 10m")
     .hint("How late a ping can be before an incident opens. Use 0s for none.");
 const NEW_GRACE: FieldLayout = GRACE.default_text("automatic").script("grace");
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vigilmon_common::duration;
-use vigilmon_common::heartbeat::{TIME_ZONE_DEFAULT, proposed_grace};
+use vigilmon_common::heartbeat::{self, TIME_ZONE_DEFAULT, proposed_grace};
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert;
 use vigilmon_proto::v1::HeartbeatSpec;
@@ -54,6 +54,11 @@ pub(super) fn read(
         if values.one("tz").trim().is_empty() {
             values.set("tz", TIME_ZONE_DEFAULT);
         }
+        // As in the API, a new cron schedule inherits only a custom grace period.
+        let entered = duration::parse(values.one("grace")).ok();
+        if entered.is_some() && entered == stored.and_then(uncustomized_grace) {
+            values.take("grace");
+        }
     } else {
         values.take("cron");
         values.take("tz");
@@ -64,5 +69,21 @@ pub(super) fn read(
     let mut spec = form.read(&values, stored, problems);
     let placeholder = Schedule::Every(convert::duration(PLACEHOLDER_INTERVAL));
     spec.schedule.get_or_insert(placeholder);
+    // A conflict compares this with the stored value.
+    spec.grace = spec.grace.or(interval_grace(&spec).map(convert::duration));
     spec
+}
+
+/// The default grace period, if the heartbeat has an interval.
+fn interval_grace(spec: &HeartbeatSpec) -> Option<Duration> {
+    let Some(Schedule::Every(every)) = spec.schedule else {
+        return None;
+    };
+    Some(heartbeat::Schedule::Every(convert::span(&every)?).default_grace())
+}
+
+/// The grace period of a heartbeat with an interval, if that is zero or the default.
+fn uncustomized_grace(stored: &HeartbeatSpec) -> Option<Duration> {
+    let (grace, default) = (convert::span(&stored.grace?)?, interval_grace(stored)?);
+    (grace.is_zero() || grace == default).then_some(grace)
 }

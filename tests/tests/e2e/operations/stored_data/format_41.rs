@@ -8,8 +8,8 @@ use vigilmon_tests::up::Up;
 use vigilmon_tests::{background, wait};
 
 use super::{
-    assert_same_objects, assert_same_settings, directory_and_backup, recorded_output, sample,
-    starting_at,
+    assert_only_grace_changes, assert_same_objects, assert_same_settings, directory_and_backup,
+    recorded_output, sample, starting_at,
 };
 use crate::cli::restoration::applied;
 use crate::cli::undo::{latest, undo};
@@ -99,23 +99,13 @@ fn the_firing_alert_resolves_and_the_muted_monitor_stays_muted() {
 }
 
 #[test]
-fn the_original_file_and_the_exports_apply_without_changes() {
-    let recorded = recorded_output(41);
+fn the_original_file_and_the_exports_change_only_the_default_grace_period() {
     let file = sample(41, "config.yaml");
     let options = starting_at(STOPPED).args(&["-f", file.to_str().unwrap()]);
     for directory in directory_and_backup(41) {
         let up = Up::start_in(directory, &options);
         let cli = up.cli();
-        for text in [
-            std::fs::read_to_string(&file).unwrap(),
-            recorded["export"].as_str().unwrap().to_owned(),
-            recorded["export_with_secrets"].as_str().unwrap().to_owned(),
-            cli.ok(&["export"]),
-            cli.ok(&["export", "--show-secrets"]),
-        ] {
-            assert_eq!(applied(&cli, &text, "").out, "no changes\n", "{text}");
-        }
-        assert_same_settings(&expected_output(), &cli);
+        assert_only_grace_changes(41, &up, &expected_output());
         let incidents = json(&cli, "incident list").to_string();
         assert!(!incidents.contains("configuration_rejected"), "{incidents}");
     }

@@ -9,10 +9,9 @@ use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::up::{Options, Up};
 
 use super::{
-    assert_same_objects, assert_same_settings, directory_and_backup, recorded_output, sample,
-    starting_at, unpacked,
+    assert_only_grace_changes, assert_same_objects, assert_same_settings, directory_and_backup,
+    recorded_output, sample, starting_at, unpacked,
 };
-use crate::cli::restoration::applied;
 
 /// Shortly after the sample's coordinator was stopped.
 const STOPPED: &str = "2027-01-08T12:57:00Z";
@@ -90,23 +89,14 @@ fn the_firing_alert_keeps_its_labels_and_source_and_resolves() {
 }
 
 #[test]
-fn the_original_file_and_the_exports_apply_without_changes() {
+fn the_original_file_and_the_exports_change_only_the_default_grace_period() {
     let (recorded, smtp) = (recorded_output(43), MailServer::start());
     let file = sample(43, "config.yaml");
     let options = options(&smtp).args(&["-f", file.to_str().unwrap()]);
     for directory in directory_and_backup(43) {
         let up = Up::start_in(directory, &options);
         let cli = up.cli();
-        for text in [
-            std::fs::read_to_string(&file).unwrap(),
-            recorded["export"].as_str().unwrap().to_owned(),
-            recorded["export_with_secrets"].as_str().unwrap().to_owned(),
-            ok(&cli, "export"),
-            ok(&cli, "export --show-secrets"),
-        ] {
-            assert_eq!(applied(&cli, &text, "").out, "no changes\n", "{text}");
-        }
-        assert_same_settings(&with_masked_login(&recorded), &cli);
+        assert_only_grace_changes(43, &up, &with_masked_login(&recorded));
         let incidents = json(&cli, "incident list").to_string();
         assert!(!incidents.contains("configuration_rejected"), "{incidents}");
     }

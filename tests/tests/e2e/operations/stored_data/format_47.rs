@@ -9,10 +9,9 @@ use vigilmon_tests::up::Up;
 use vigilmon_tests::{background, wait};
 
 use super::{
-    assert_notifications, assert_same_objects, assert_same_settings, directory_and_backup,
-    load_state, recorded_output, sample, starting_at, unpacked,
+    assert_notifications, assert_only_grace_changes, assert_same_objects, assert_same_settings,
+    directory_and_backup, load_state, recorded_output, sample, starting_at, unpacked,
 };
-use crate::cli::restoration::applied;
 use crate::fixture::WAIT_TIMEOUT;
 
 /// Shortly after the sample's coordinator was stopped.
@@ -106,15 +105,6 @@ fn the_original_file_and_the_exports_apply_without_changes() {
             let open = cli.rows(&["incident", "list", "--open"]);
             !open.iter().any(is_rejection)
         });
-        for text in [
-            std::fs::read_to_string(&file).unwrap(),
-            recorded["export"].as_str().unwrap().to_owned(),
-            recorded["export_with_secrets"].as_str().unwrap().to_owned(),
-            ok(&cli, "export"),
-            ok(&cli, "export --show-secrets"),
-        ] {
-            assert_eq!(applied(&cli, &text, "").out, "no changes\n", "{text}");
-        }
-        assert_same_settings(&recorded, &cli);
+        assert_only_grace_changes(47, &up, &recorded);
     }
 }

@@ -56,7 +56,10 @@ fn an_omitted_heartbeat_field_is_reset_to_its_default() {
     let plain = planned(&current, &with_heartbeats(vec![heartbeat("nightly")])).unwrap();
     let spec = &plain.heartbeats[0].after.spec;
     assert_eq!(spec.schedule.to_string(), "every 25h");
-    assert!(!spec.post_only && spec.grace.is_zero());
+    assert_eq!(
+        (spec.post_only, spec.grace),
+        (false, Duration::from_mins(10))
+    );
 }
 
 #[test]

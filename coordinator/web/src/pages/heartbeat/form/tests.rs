@@ -84,7 +84,7 @@ fn empty_fields_use_the_defaults() {
     assert_eq!((cron.expression(), cron.time_zone()), ("0 3 * * *", "UTC"));
     assert_eq!((spec.grace, spec.max_run), (CRON_GRACE_DEFAULT, None));
     let spec = validate(&submitted(&[("name", "job"), ("every", "1h")])).unwrap();
-    assert_eq!(spec.grace, Duration::ZERO);
+    assert_eq!(spec.grace, Duration::from_mins(6));
 }
 
 #[test]
@@ -129,8 +129,22 @@ fn a_pasted_crontab_line_gets_a_remedy_without_flags() {
 }
 
 #[test]
+fn a_new_cron_schedule_inherits_only_a_custom_grace_period() {
+    for (grace, minutes) in [("0s", 10), ("1m", 10), ("2m", 2)] {
+        let stored = message(&[("every", "5m"), ("grace", grace)]);
+        let values = submitted(&[&CRON[..], &[("grace", grace)]].concat());
+        let spec = read(&form(), values, Some(&stored), &mut Problems::none());
+        let found = spec.grace.as_ref().and_then(vigilmon_proto::convert::span);
+        assert_eq!(
+            found.unwrap_or(CRON_GRACE_DEFAULT),
+            Duration::from_mins(minutes)
+        );
+    }
+}
+
+#[test]
 fn a_conflict_lists_the_changes_by_label() {
-    let stored = message(&[("every", "25h")]);
+    let stored = message(&[("every", "25h"), ("grace", "0s")]);
     let edited = message(&[&CRON[..], &[("post_only", "yes")]].concat());
     let changes = form().changes(("job", &stored), ("job", &edited), &FormOptions::default());
     let changes: Vec<_> = changes
