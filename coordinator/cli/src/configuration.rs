@@ -101,7 +101,7 @@ fn skipped_message(path: &Path) -> String {
 impl ParsedFiles {
     fn reject_blank(&mut self) {
         if self.is_blank && self.problems.is_empty() {
-            let message = "the input is empty; check whether the command that generated it failed";
+            let message = "the input is empty; check whether the command that generated it failed, or use `monitors: []` as a placeholder";
             self.problems.add_for_file(0, message);
         }
     }

@@ -166,7 +166,7 @@ async fn check_health(options: &Options) -> anyhow::Result<()> {
 }
 
 fn read_configuration(files: &[PathBuf]) -> Result<ParsedFiles, Failure> {
-    let read = configuration::read(files)?;
+    let read = configuration::read_to_apply(files, false)?;
     if read.problems.is_empty() {
         Ok(read)
     } else {

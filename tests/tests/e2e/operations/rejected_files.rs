@@ -70,3 +70,15 @@ fn an_unreadable_file_is_reported_until_a_start_without_it() {
     fs::write(fixture.up.directory().join(FILE), "monitor: [").unwrap();
     restart(&mut fixture, &["-f", FILE], 3);
 }
+
+#[test]
+fn an_empty_file_is_rejected_unlike_an_empty_list() {
+    let mut fixture = Fixture::start();
+    let file = fixture.up.directory().join(FILE);
+    fs::write(&file, "").unwrap();
+    restart(&mut fixture, &["-f", FILE], 1);
+    let log = fixture.up.process().log();
+    assert!(log.contains("use `monitors: []` as a placeholder"), "{log}");
+    fs::write(&file, "monitors: []").unwrap();
+    restart(&mut fixture, &["-f", FILE], 2);
+}
