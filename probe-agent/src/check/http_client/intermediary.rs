@@ -6,7 +6,7 @@ use http::header::AGE;
 use url::Url;
 use vigilmon_model::redact::SentSecrets;
 
-use super::redirect::shown_host;
+use super::redirect::{host, shown_host, without_www};
 use super::text::is_html;
 
 const CHALLENGE_HEADERS: [&str; 3] = ["x-amzn-waf-action", "cf-mitigated", "x-vercel-mitigated"];
@@ -74,14 +74,6 @@ fn values(headers: &HeaderMap, names: &[&str]) -> impl Iterator<Item = String> {
         .iter()
         .filter(|(name, _)| names.contains(&name.as_str()));
     named.filter_map(|(_, value)| Some(value.to_str().ok()?.trim().to_ascii_lowercase()))
-}
-
-fn host(url: &Url) -> &str {
-    url.host_str().unwrap_or_default().trim_end_matches('.')
-}
-
-fn without_www(host: &str) -> &str {
-    host.trim_prefix("www.")
 }
 
 #[cfg(test)]

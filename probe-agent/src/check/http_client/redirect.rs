@@ -3,7 +3,8 @@
 //! As in browsers, a 303, or a 301 or 302 after POST, becomes a GET without a body, while 307 and
 //! 308 repeat the request. Credentials (user, token, cookies and headers that look secret) are sent
 //! only to the monitor's origin (its scheme, host and port), and after an upgrade to HTTPS on the
-//! same host. A redirect from HTTPS to HTTP also gets no other masked header, and no masked body.
+//! same host. Other masked headers stay within the monitor's host and its subdomains. A redirect from
+//! HTTPS to HTTP gets none of them, and no masked body.
 //! [`super::cookies`] handles cookies set by responses.
 
 use std::fmt::Write;
@@ -60,6 +61,14 @@ pub(crate) fn shown_host(host: &str, target: &Url, secrets: &SentSecrets) -> Str
         true => host.to_owned(),
         false => secrets.mask(host),
     }
+}
+
+pub(super) fn host(url: &Url) -> &str {
+    url.host_str().unwrap_or_default().trim_end_matches('.')
+}
+
+pub(super) fn without_www(host: &str) -> &str {
+    host.trim_prefix("www.")
 }
 
 /// Whether `to` is HTTPS on the host of the plain HTTP URL `from`, on any port.
@@ -176,10 +185,12 @@ impl Hop {
         spec.url.scheme() == "https" && self.url.scheme() == "http"
     }
 
-    /// Whether this hop omits the header to keep it secret. A later HTTPS hop sends it again, because such
-    /// a chain usually returns to a firewall that needs it.
+    /// Whether this hop omits the header to keep it secret. A later hop can send it again, because such a
+    /// chain usually returns to a firewall that needs it.
     pub(crate) fn withholds(&self, spec: &HttpSpec, header: &Header) -> bool {
-        self.is_downgrade(spec) && is_masked_header(&header.name, &header.value)
+        let subdomain = host(&self.url).strip_suffix(without_www(host(&spec.url)));
+        let is_related = subdomain.is_some_and(|it| it.is_empty() || it.ends_with('.'));
+        (self.is_downgrade(spec) || !is_related) && is_masked_header(&header.name, &header.value)
     }
 
     /// The URL of this hop, as reported. `location` is the header that led to it.

@@ -121,3 +121,31 @@ fn credentials_follow_an_upgrade_on_the_same_host_but_no_downgrade() {
         assert_eq!(last.with_credentials, kept, "{locations:?}");
     }
 }
+
+#[test]
+fn a_masked_header_stays_within_the_host_and_its_subdomains() {
+    let [masked, plain] = ["0123456789abcdef", "prod"].map(|value| Header {
+        name: "x-bypass".into(),
+        value: value.into(),
+    });
+    for url in ["https://a.example/", "https://www.a.example/"] {
+        let mut spec = spec();
+        spec.url = url.parse().unwrap();
+        for (location, is_sent) in [
+            ("/z", true),
+            ("https://a.example.:8443/", true),
+            ("https://WWW.a.example/", true),
+            ("https://app.a.example/", true),
+            ("http://app.a.example/", false),
+            ("https://nota.example/", false),
+            ("https://a.example.b.example/", false),
+            ("https://example/", false),
+        ] {
+            let location = Some(location.as_bytes());
+            let hop = Hop::first(&spec).after(302, location, &spec, &SentSecrets::default());
+            let hop = hop.unwrap().unwrap();
+            assert_eq!(!hop.withholds(&spec, &masked), is_sent, "{}", hop.url);
+            assert!(!hop.withholds(&spec, &plain));
+        }
+    }
+}
