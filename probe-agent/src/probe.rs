@@ -9,7 +9,7 @@ use vigilmon_model::address_checks::ServerAttempts;
 use vigilmon_model::certificate::Expiry;
 use vigilmon_model::monitor::{CAPABILITIES, Kind, MinValidity};
 use vigilmon_model::network_path::NetworkPath;
-use vigilmon_model::outcome::{Outcome, Reason};
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::result::{Observation, Phases};
 use vigilmon_model::schedule::CheckSpec;
 use vigilmon_model::time::Time;
@@ -51,6 +51,12 @@ impl CheckOutput {
         }
     }
 
+    /// Whether the response satisfied the assertions without proving that the target is up.
+    pub(crate) const fn is_unproven(&self) -> bool {
+        use ReasonCode::{HttpBodyTruncated, HttpStatus};
+        matches!(&self.outcome, Outcome::Inconclusive(it) if matches!(it.code, HttpStatus | HttpBodyTruncated))
+    }
+
     /// The result of an inverted monitor. It has no certificate, because that causes expiry warnings.
     pub(crate) fn inverted(self, kind: &Kind) -> Self {
         let observation = self.observation_from_trace();
@@ -78,7 +84,7 @@ impl CheckOutput {
     /// Fails an otherwise successful check whose last certificate expires too soon.
     pub(crate) fn with_cert_min_validity(mut self, minimum: MinValidity, now: Time) -> Self {
         let certificate = self.trace.as_ref().and_then(|it| it.certificate.as_ref());
-        if matches!(self.outcome, Outcome::Up | Outcome::Degraded(_))
+        if (matches!(self.outcome, Outcome::Up | Outcome::Degraded(_)) || self.is_unproven())
             && let Some((reason, hint)) = minimum.certificate_failure(certificate, now)
         {
             self.observation = Some(Box::new(Observation {

@@ -381,7 +381,7 @@ impl ReadOptions<'_> {
             }
         };
         let is_complete = match body_mode {
-            BodyMode::Whole => self.read_whole(&mut body, incoming).await?,
+            BodyMode::Whole => fill(&mut body, incoming).await.map(|()| true)?,
             BodyMode::End => self.skim(&mut body, incoming, head).await?,
             BodyMode::Keywords => self.search(&mut body, incoming, headers).await?,
             BodyMode::Nothing | BodyMode::Excerpt | BodyMode::Integrity => {
@@ -396,21 +396,6 @@ impl ReadOptions<'_> {
         let truncated = body.is_truncated() || !is_complete;
         let body = body.into_bytes();
         Ok((if readable { body } else { Bytes::new() }, truncated))
-    }
-
-    /// Returns `false` if the part after [`BODY_MAX`] is slow or broken, as in an endless stream.
-    async fn read_whole(
-        &self,
-        body: &mut Body,
-        incoming: &mut Incoming<'_, impl Stream>,
-    ) -> Result<bool, BodyError> {
-        while body.bytes().len() <= BODY_MAX {
-            if !next(body, incoming).await? {
-                return Ok(true);
-            }
-        }
-        let rest = timeout_at(self.deadline_within(Duration::MAX), fill(body, incoming)).await;
-        Ok(matches!(rest, Ok(Ok(()))))
     }
 
     /// Reads a body that no assertion evaluates. Returns `false` after a tolerated decoding error.
@@ -492,15 +477,11 @@ impl ReadOptions<'_> {
         let _ = timeout_at(self.drain_deadline(), rest).await;
     }
 
-    /// The deadline for reading an unneeded body.
+    /// The deadline for reading an unneeded body, which is early enough that the check does not time out.
     fn drain_deadline(&self) -> Instant {
-        self.deadline_within(self.drain_timeout)
-    }
-
-    /// A deadline that is early enough that the check does not time out.
-    fn deadline_within(&self, limit: Duration) -> Instant {
         let now = clock::tokio_now();
-        now + limit.min(self.deadline.saturating_duration_since(now) / 2)
+        let left = self.deadline.saturating_duration_since(now);
+        now + self.drain_timeout.min(left / 2)
     }
 }
 

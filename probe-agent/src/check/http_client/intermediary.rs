@@ -59,7 +59,7 @@ pub(crate) fn hint(
     (is_manual && is_cached(headers)).then(|| hint.to_owned())
 }
 
-pub(super) fn is_challenge(headers: &HeaderMap) -> bool {
+pub(crate) fn is_challenge(headers: &HeaderMap) -> bool {
     values(headers, &CHALLENGE_HEADERS).any(|it| it == "challenge" || it == "captcha")
 }
 

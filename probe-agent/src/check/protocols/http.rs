@@ -567,7 +567,12 @@ fn evaluate(
         truncated: response.truncated,
         duration,
     };
-    let verdict = assertion::evaluate(spec, &checked_response, secrets);
+    let mut verdict = assertion::evaluate(spec, &checked_response, secrets);
+    if !verdict.outcome.is_down()
+        && let Some(reason) = unproven(spec, response)
+    {
+        verdict = inconclusive(reason);
+    }
     let excerpt = if verdict.outcome.is_down() {
         text::excerpt(response, secrets)
     } else {
@@ -576,12 +581,37 @@ fn evaluate(
     (verdict, excerpt)
 }
 
-/// The inconclusive verdict for an evaluation that panicked.
+/// Why a response that satisfies the assertions does not prove that the target is up. Older coordinators
+/// reject unknown codes, so both reasons use those of failures.
+fn unproven(spec: &HttpSpec, response: &HttpResponse) -> Option<Reason> {
+    let status = response.status.as_u16();
+    let reason = if response.status.is_success() && intermediary::is_challenge(&response.headers) {
+        let text =
+            format!("bot challenge with status {status}; monitor a URL that is exempt from it");
+        Reason::new(ReasonCode::HttpStatus, text)
+    } else if response.truncated && spec.forbids_text() {
+        let text = format!(
+            "the body exceeds {} MiB, so it cannot be checked for forbidden text; remove the assertion, \
+             or send a Range header",
+            response.body.len().div_ceil(1 << 20)
+        );
+        Reason::new(ReasonCode::HttpBodyTruncated, text)
+    } else {
+        return None;
+    };
+    Some(Reason {
+        status_code: Some(status),
+        ..reason
+    })
+}
+
+/// The verdict for an evaluation that panicked.
 fn evaluation_panicked() -> Verdict {
-    let reason = Reason::new(
-        ReasonCode::AgentCapability,
-        "the response could not be evaluated",
-    );
+    let text = "the response could not be evaluated";
+    inconclusive(Reason::new(ReasonCode::AgentCapability, text))
+}
+
+fn inconclusive(reason: Reason) -> Verdict {
     Verdict {
         outcome: Outcome::Inconclusive(reason),
         assertions: Vec::new(),

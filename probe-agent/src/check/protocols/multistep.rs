@@ -50,7 +50,7 @@ pub(crate) async fn check(
     let mut run = Run::new(checker, evaluator, spec, spec.variables(random::bytes()));
     let mut result = CheckOutput::bare(Outcome::Up);
     let (mut steps, mut phases, mut expiries) = (Vec::new(), Phases::default(), Vec::new());
-    let mut stalls = Vec::new();
+    let (mut stalls, mut unproven) = (Vec::new(), None);
     for (index, step) in spec.steps.iter().enumerate() {
         let has_failed = result.outcome != Outcome::Up;
         let step_start = elapsed();
@@ -73,7 +73,11 @@ pub(crate) async fn check(
             phases = sum(phases, checked.phases);
             expiries.extend(checked.certificate.take());
             if !has_failed {
-                result = checked;
+                match checked.is_unproven() {
+                    // A later step can still show an outage.
+                    true => unproven = unproven.or(Some(checked)),
+                    false => result = checked,
+                }
                 stalls.extend(stall);
             }
         }
@@ -83,6 +87,12 @@ pub(crate) async fn check(
         let verdict = assertion::evaluate_latency(&spec.options(), elapsed());
         result.observation.get_or_insert_default().assertions = verdict.assertions;
         result.outcome = verdict.outcome;
+    }
+    if !result.outcome.is_down() {
+        result = unproven.unwrap_or(result);
+    }
+    if !stalls.is_empty() {
+        result.excuse_slowness();
     }
     let discarding = stalls
         .into_iter()

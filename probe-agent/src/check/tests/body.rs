@@ -196,17 +196,16 @@ async fn bodies_are_read_only_up_to_the_limit() {
 }
 
 #[tokio::test]
-async fn a_slow_or_broken_body_after_the_first_mebibyte_is_still_evaluated() {
-    for (end, is_slow, code) in [
-        ("", false, None),
-        ("", true, None),
-        ("Fatal", false, Some(ReasonCode::HttpBody)),
+async fn a_slow_or_broken_body_after_the_first_mebibyte_fails() {
+    for (is_slow, code) in [
+        (false, ReasonCode::HttpProtocol),
+        (true, ReasonCode::Timeout),
     ] {
         let address = serve(move |mut stream| {
             read_request(&mut stream);
             let start = "a".repeat(BODY_MAX + 1000);
             let head = "HTTP/1.1 200 OK\r\ncontent-length: 9000000\r\n\r\n";
-            let _ = write!(stream, "{head}{start}{end}");
+            let _ = write!(stream, "{head}{start}");
             if is_slow {
                 let _ = std::io::Read::read(&mut stream, &mut [0]);
             }
@@ -217,7 +216,7 @@ async fn a_slow_or_broken_body_after_the_first_mebibyte_is_still_evaluated() {
         };
         let spec = spec(&format!("http://{address}/"), http);
         let checked = checker().check_once(&spec, TEST_TIMEOUT / 4).await;
-        assert_eq!(checked.outcome.reason().map(|it| it.code), code);
+        assert_eq!(down(&checked).0, code);
     }
 }
 

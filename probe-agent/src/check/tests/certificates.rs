@@ -111,6 +111,8 @@ async fn the_minimum_validity_applies_to_the_final_response_even_without_verific
     let checked = check(plain("200 OK", &[])).await;
     assert_eq!(down(&checked).0, ReasonCode::TlsMinValidity);
     assert!(down(&checked).1.starts_with("no readable certificate"));
+    let checked = check(plain("202 Accepted", &["x-amzn-waf-action: challenge"])).await;
+    assert_eq!(down(&checked).0, ReasonCode::TlsMinValidity);
     // Another failure takes precedence.
     let checked = check(plain("500 Error", &[])).await;
     assert_eq!(down(&checked).0, ReasonCode::HttpStatus);

@@ -4,6 +4,10 @@
 //! Litestar and Flask write compact JSON. Flask's debug mode pretty-prints it, so developers copy
 //! keywords that never match in production.
 
+use std::io::{Read, Write};
+use std::net::TcpListener;
+use std::thread;
+
 use serde_json::{Value, json};
 use vigilmon_tests::application::{Application, Databases};
 use vigilmon_tests::docs::{Reader, blocks};
@@ -194,7 +198,7 @@ fn the_documented_provider_monitor_follows_only_its_component() {
 }
 
 #[test]
-fn forbidden_text_is_found_in_the_first_four_mebibytes() {
+fn forbidden_text_is_searched_in_a_complete_body_of_up_to_four_mebibytes() {
     let up = Up::start(&Options::new());
     let [late, too_late] = [1_500_000, 4_200_000].map(|length| {
         let site = Target::start();
@@ -204,6 +208,19 @@ fn forbidden_text_is_found_in_the_first_four_mebibytes() {
     let file = up.directory().join("steps.yaml");
     std::fs::write(&file, "[{url: /, not_contains: Fatal error}]").unwrap();
     let steps = &format!("--steps=@{}", file.display());
+    let file = up.directory().join("more-steps.yaml");
+    let more = "[{url: /, not_contains: Fatal error}, {url: /, contains: Welcome}]";
+    std::fs::write(&file, more).unwrap();
+    let more_steps = &format!("--steps=@{}", file.display());
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let broken = format!("http://{}/", server.local_addr().unwrap());
+    thread::spawn(move || {
+        for mut stream in server.incoming().flatten() {
+            let _ = stream.read(&mut [0; 4096]);
+            let head = "HTTP/1.1 200 OK\r\ncontent-length: 3000000\r\n\r\n";
+            let _ = write!(stream, "{head}{}", "x".repeat(1_500_000));
+        }
+    });
     let (url, forbidden) = (late.url(), "--not-contains=Fatal error");
     assert_cases(
         &up.cli(),
@@ -212,7 +229,22 @@ fn forbidden_text_is_found_in_the_first_four_mebibytes() {
             Case::down(&["--http", &url, "--not-matches=Fatal e.ror"], "http_body"),
             Case::down(&["--multistep", &url, steps], "http_body"),
             Case::up(&["--http", &url, "--not-contains=Warning"]),
-            Case::up(&["--http", &too_late.url(), forbidden]),
+            Case::inconclusive(
+                &["--http", &too_late.url(), forbidden],
+                "http_body_truncated",
+            )
+            .containing("exceeds 4 MiB"),
+            Case::inconclusive(
+                &["--multistep", &too_late.url(), steps],
+                "http_body_truncated",
+            ),
+            Case::down(
+                &["--multistep", &too_late.url(), more_steps],
+                "http_body_truncated",
+            )
+            .containing("step 2"),
+            Case::up(&["--http", &too_late.url(), "--matches=x"]),
+            Case::down(&["--http", &broken, forbidden], "http_protocol"),
             Case::down(&["--http", &url, "--contains=Fatal"], "http_body_truncated"),
         ],
     );

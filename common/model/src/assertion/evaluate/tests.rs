@@ -191,7 +191,6 @@ fn an_unmet_assertion_on_a_partial_body_fails_as_truncated() {
     }
     let met = HttpDraft {
         contains: list(&["status"]),
-        not_contains: list(&["error"]),
         ..HttpDraft::default()
     };
     assert_eq!(evaluate(&spec(met), &cut).outcome, Outcome::Up);
