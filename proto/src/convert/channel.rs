@@ -141,6 +141,13 @@ impl v1::ChannelReport {
     }
 }
 
+/// Masks the headers of a webhook like those of a monitor.
+pub fn mask_for_viewer(channel: &mut v1::Channel) {
+    if let Some(Kind::Webhook(webhook)) = &mut channel.kind {
+        super::spec::secrets::mask_custom_headers(&mut webhook.headers);
+    }
+}
+
 fn kind_to_wire(kind: &ChannelKind, channel_name: &dyn Fn(ChannelId) -> Option<Name>) -> Kind {
     let masked = || MASK.to_owned();
     match kind {

@@ -22,6 +22,7 @@ pub(super) mod secrets;
 
 pub use crate::keys::check::{kind_draft_from_wire, kind_to_wire};
 pub use moved::moved_secrets;
+pub use secrets::mask_for_viewer;
 
 /// The placeholder for a secret.
 pub const MASK: &str = "…";

@@ -14,6 +14,8 @@ pub enum Syntax {
     ServerUrl,
     /// A request body, which is a secret if it contains a credential.
     RequestBody,
+    /// Data that a check sends. It is masked only for viewers. `keep` is literal text.
+    Payload,
     /// A secret in which surrounding spaces and quotes are significant.
     Password,
 }
@@ -84,6 +86,11 @@ impl<M: 'static> Key<M> {
 
     pub(super) const fn request_body(mut self) -> Self {
         self.syntax = Syntax::RequestBody;
+        self
+    }
+
+    pub(super) const fn payload(mut self) -> Self {
+        self.syntax = Syntax::Payload;
         self
     }
 

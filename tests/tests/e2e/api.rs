@@ -1,7 +1,7 @@
 //! The gRPC and REST APIs.
 
 mod integrators;
-mod mcp;
+pub(crate) mod mcp;
 mod objectives;
 mod openapi;
 mod rest;

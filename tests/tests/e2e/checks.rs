@@ -27,6 +27,7 @@ mod script_recipes;
 mod secrets;
 mod ssh;
 mod udp;
+mod viewers;
 mod websocket;
 
 use std::time::Duration;

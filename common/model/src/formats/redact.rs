@@ -59,6 +59,9 @@ impl From<&str> for Secret {
     }
 }
 
+// Do not extend the word lists in this module. They only keep likely credentials out of the screens and
+// exports of editors. Viewers get no body, login or custom header, whatever its name.
+
 /// Words that suggest a credential wherever they occur in a name.
 const CREDENTIAL_WORDS: [&str; 5] = ["passw", "secret", "token", "apikey", "api_key"];
 /// Words that suggest a credential only as a whole part of a name.
@@ -143,12 +146,18 @@ pub fn is_credential_header(name: &str) -> bool {
 /// to be one.
 #[must_use]
 pub fn is_masked_header(name: &str, value: &str) -> bool {
+    is_credential_header(name)
+        || (!is_visible_header(name) && value.chars().count() >= MASKED_VALUE_MIN)
+}
+
+/// Whether this is a standard request header, which even viewers can read.
+#[must_use]
+pub fn is_visible_header(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
-    let is_visible = VISIBLE_HEADERS.contains(&name.as_str())
+    VISIBLE_HEADERS.contains(&name.as_str())
         || VISIBLE_HEADER_PREFIXES
             .iter()
-            .any(|it| name.starts_with(it));
-    is_credential_header(&name) || (!is_visible && value.chars().count() >= MASKED_VALUE_MIN)
+            .any(|it| name.starts_with(it))
 }
 
 /// Redacts a URL: removes the user info and fragment, and replaces query values with `…`.

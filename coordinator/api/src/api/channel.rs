@@ -15,7 +15,9 @@ use vigilmon_common::rotation::check_options;
 use vigilmon_common::time::Time;
 use vigilmon_engine::channels::{name, show_once};
 use vigilmon_engine::engine::Plan;
-use vigilmon_proto::convert::channel::{channel_to_wire, report_from_wire, report_to_wire};
+use vigilmon_proto::convert::channel::{
+    channel_to_wire, mask_for_viewer, report_from_wire, report_to_wire,
+};
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
@@ -182,6 +184,9 @@ fn to_wire(ctx: &Viewer, channel: &Channel) -> v1::Channel {
         ..channel_to_wire(&channel, ctx.project(), &|id| ctx.channel_name(id))
     };
     wire.fill_notify_shifts(notifies_shifts(ctx, channel.id));
+    if !ctx.has_role(super::RequiredRole::Editor) {
+        mask_for_viewer(&mut wire);
+    }
     wire
 }
 

@@ -210,6 +210,7 @@ pub(crate) async fn export(
         project: ctx.project(),
         now: ctx.now(),
         key: admin.as_ref().map(|admin| admin.secret_key()),
+        is_for_viewer: !ctx.has_role(super::RequiredRole::Editor),
     };
     Ok(Streaming::new(stream::iter(export.parts()?)))
 }

@@ -18,7 +18,7 @@ use vigilmon_proto::convert::monitor::{
     draft_over, edited_masked, edited_noting, monitor_to_wire, state_to_wire,
 };
 use vigilmon_proto::convert::outcome::outcome_to_wire;
-use vigilmon_proto::convert::spec::moved_secrets;
+use vigilmon_proto::convert::spec::{mask_for_viewer, moved_secrets};
 use vigilmon_proto::convert::uptime::recent_uptimes_to_wire;
 use vigilmon_proto::convert::{duration, timestamp, updates_spec_field};
 use vigilmon_proto::v1::check_monitor_request::Target;
@@ -310,9 +310,17 @@ fn to_wire(
 ) -> v1::Monitor {
     let mut wire = monitor_to_wire(monitor, ctx.project(), view, &|id| ctx.channel_name(id));
     complete(ctx, monitor.id, uptime, &mut wire);
-    wire.spec.get_or_insert_default().depends_on =
-        ctx.directory().names_of(&monitor.spec.depends_on);
+    let spec = wire.spec.get_or_insert_default();
+    spec.depends_on = ctx.directory().names_of(&monitor.spec.depends_on);
+    mask_for_role(ctx, spec);
     wire
+}
+
+/// Masks the parts of a check that the caller may not read. Its secrets must already be masked.
+pub fn mask_for_role(ctx: &Viewer, spec: &mut v1::MonitorSpec) {
+    if !ctx.has_role(RequiredRole::Editor) {
+        mask_for_viewer(spec);
+    }
 }
 
 /// Finds a monitor by ID or name.

@@ -33,9 +33,10 @@ pub(super) fn keep_omitted(operation: &Operation, viewer: &Viewer, input: &mut I
         if let Some(stored) = (field.get)(&spec)
             && let Some(Value::Object(sent)) = input.body.pointer_mut(&pointer)
         {
-            sent.entry("user")
-                .or_insert_with(|| stored.user.as_str().into());
-            if !stored.password.is_empty() {
+            // A username without a password is a secret itself.
+            let has_password = !stored.password.is_empty();
+            let user = if has_password { &stored.user } else { MASK };
+            if sent.entry("user").or_insert_with(|| user.into()) == MASK || has_password {
                 sent.entry("password").or_insert_with(|| MASK.into());
             }
         }

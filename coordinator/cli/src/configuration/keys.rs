@@ -304,6 +304,7 @@ fn secrets<'a, M>(key: &Key<M>, node: &'a Node, header_filter: fn(&str) -> bool)
         let secret = pairs.filter(|(name, value)| is_secret(name) || is_request_placeholder(value));
         secret.map(|(_, value)| value).collect()
     };
+    let is_url = matches!(key.syntax, Syntax::WebUrl | Syntax::ServerUrl);
     match &key.value {
         ValueType::Secret(_) | ValueType::SecretBody(_) | ValueType::PrivateKey(_) => vec![text],
         ValueType::Basic(_) => vec![text.split_once(':').map_or(text, |(_, it)| it)],
@@ -312,8 +313,8 @@ fn secrets<'a, M>(key: &Key<M>, node: &'a Node, header_filter: fn(&str) -> bool)
         ValueType::Body(_) if key.syntax == Syntax::RequestBody && is_request_placeholder(text) => {
             vec![text]
         }
-        ValueType::Body(_) => Vec::new(),
-        _ if key.syntax != Syntax::Plain && text.contains(['?', '@']) => vec![text],
+        _ if key.syntax == Syntax::Payload && text.trim() == MASK => vec![text],
+        _ if is_url && text.contains(['?', '@']) => vec![text],
         _ => Vec::new(),
     }
 }

@@ -29,6 +29,41 @@ pub(in crate::convert) fn masked(kind: &Kind) -> v1::MonitorSpec {
     spec
 }
 
+/// Also masks everything else in which a check can send a credential, whatever its name or length, and
+/// removes the steps. `spec` must already have its secrets masked.
+pub fn mask_for_viewer(spec: &mut v1::MonitorSpec) {
+    for key in keys(spec) {
+        match &key.value {
+            ValueType::Text(field) | ValueType::Body(field)
+                if matches!(key.syntax, Syntax::RequestBody | Syntax::Payload)
+                    && (field.get)(spec).is_some_and(|text| !text.is_empty()) =>
+            {
+                (field.set)(spec, MASK.to_owned());
+            }
+            ValueType::Basic(field) if (field.get)(spec).is_some() => {
+                (field.set)(spec, masked_login(MASK));
+            }
+            ValueType::RequestHeaders(field) => {
+                if let Some(mut headers) = (field.get)(spec).cloned() {
+                    mask_custom_headers(&mut headers);
+                    (field.set)(spec, headers);
+                }
+            }
+            ValueType::HttpSteps(field) => (field.set)(spec, Vec::new()),
+            _ => {}
+        }
+    }
+}
+
+/// Masks the headers that a viewer cannot read.
+pub(in crate::convert) fn mask_custom_headers(headers: &mut [v1::Header]) {
+    for header in headers {
+        if !redact::is_visible_header(&header.name) {
+            MASK.clone_into(&mut header.value);
+        }
+    }
+}
+
 /// Replaces each `…` with the stored secret of the same name, and returns the names of those keys.
 /// A placeholder without a stored secret is added to `problems`. Unset [`newer`] options are restored
 /// too.
@@ -58,6 +93,10 @@ pub(in crate::convert) fn restore(
                 let message = "the stored password cannot be reused when the username changes";
                 problems.add(key.name, message, "enter the password too");
             }
+            Restored::OtherPassword => {
+                let message = "the masked username cannot be reused when the password changes";
+                problems.add(key.name, message, "enter the username too");
+            }
             Restored::Missing(placeholder) => {
                 let message = format!("`{placeholder}` is a placeholder, but {NO_STORED_VALUE}");
                 problems.add(key.name, message, "enter the actual value");
@@ -85,6 +124,8 @@ enum Restored {
     Missing(String),
     /// The stored password belongs to a different username.
     OtherUser,
+    /// The username is a placeholder, but the password is new. With a password, the username would be shown.
+    OtherPassword,
 }
 
 impl Restored {
@@ -115,9 +156,13 @@ fn mask(key: &SpecKey, spec: &mut v1::MonitorSpec) {
             (field.set)(spec, MASK.to_owned());
         }
         ValueType::Basic(field) => {
-            if let Some(user) = (field.get)(spec).map(|basic| basic.user.clone()) {
-                let password = MASK.to_owned();
-                (field.set)(spec, v1::BasicAuth { user, password });
+            // Without a password, the username is the credential, such as an API key.
+            let masked = |it: &v1::BasicAuth| match it.password.is_empty() {
+                true => masked_login(MASK),
+                false => masked_login(&it.user),
+            };
+            if let Some(login) = (field.get)(spec).map(masked) {
+                (field.set)(spec, login);
             }
         }
         ValueType::Secrets(field) => {
@@ -145,6 +190,13 @@ fn mask(key: &SpecKey, spec: &mut v1::MonitorSpec) {
             (field.set)(spec, MASK.to_owned());
         }
         _ => {}
+    }
+}
+
+fn masked_login(user: &str) -> v1::BasicAuth {
+    v1::BasicAuth {
+        user: user.to_owned(),
+        password: MASK.to_owned(),
     }
 }
 
@@ -191,17 +243,30 @@ fn restore_key(
             return Restored::secret_if(redact::is_masked_body(kept));
         }
         ValueType::Basic(field) => {
-            let Some(basic) = (field.get)(spec).filter(|basic| basic.password == MASK) else {
+            let Some(basic) = (field.get)(spec) else {
                 return Restored::Nothing;
             };
             let kept = match stored_type {
                 Some(ValueType::Basic(field)) => (field.get)(stored),
                 _ => None,
             };
-            if kept.is_some_and(|kept| kept.user != basic.user) {
-                return Restored::OtherUser;
+            let is_stored_user = kept.is_some_and(|kept| kept.user == basic.user);
+            match (basic.user == MASK, basic.password == MASK) {
+                (true, false) if !is_stored_user => return Restored::OtherPassword,
+                (_, false) => return Restored::Nothing,
+                (false, true) if kept.is_some() && !is_stored_user => return Restored::OtherUser,
+                (_, true) => kept.map(|kept| (field.set)(spec, kept.clone())),
             }
-            kept.map(|kept| (field.set)(spec, kept.clone()))
+        }
+        ValueType::Text(field)
+            if key.syntax == Syntax::Payload
+                && (field.get)(spec).is_some_and(|text| text.trim() == MASK) =>
+        {
+            let Some(kept) = stored_text else {
+                return Restored::Missing(MASK.into());
+            };
+            (field.set)(spec, kept.clone());
+            return Restored::Nothing;
         }
         ValueType::RequestHeaders(field) => {
             let has_placeholder = |all: &&Vec<v1::Header>| all.iter().any(is_placeholder);

@@ -47,7 +47,7 @@ static KEYS: SpecTable = SpecTable {
         key("steps", HttpSteps(check!(Multistep, "multistep", steps)), "Up to 10 requests, which are sent in order")
             .required()
             .flag_with_help("--steps <@FILE>", "YAML file with the list of steps").summary(Expression("step"))
-            .label("Steps").hint("A YAML list of up to 10 requests. Everyone who can view the monitor can read it, so put passwords in Secrets."),
+            .label("Steps").hint("A YAML list of up to 10 requests. Editors and exports show it, so put passwords in Secrets."),
         shared::proxy(check!(Multistep, "multistep", proxy)),
     ],
     one_of: None,

@@ -99,6 +99,7 @@ pub(super) const fn send(field: SpecField<String>) -> SpecKey {
         .label("Send")
         .hint(r"Supports C escapes: \r \n \t \x1f \\.")
         .sensitive()
+        .payload()
 }
 
 pub(super) const fn expect(field: SpecField<String>) -> SpecKey {

@@ -29,7 +29,7 @@ fn request(rest: &Rest, method: &str, params: &Value) -> Value {
 
 /// The envelope or the error body, after checking its size.
 #[track_caller]
-fn call(rest: &Rest, tool: &str, arguments: &Value) -> Result<Value, Value> {
+pub(crate) fn call(rest: &Rest, tool: &str, arguments: &Value) -> Result<Value, Value> {
     let result = request(
         rest,
         "tools/call",

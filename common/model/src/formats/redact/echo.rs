@@ -235,10 +235,10 @@ impl SentSecrets {
         }
     }
 
-    /// Adds a password, and its encoding for Basic authentication.
+    /// Adds a password, or a username that has none, and the encoding for Basic authentication.
     pub fn add_basic(&mut self, user: &str, password: &str) {
         let pair = format!("{user}:{password}");
-        self.add(password);
+        self.add(if password.is_empty() { user } else { password });
         self.add(&STANDARD.encode(&pair));
         self.add(&STANDARD_NO_PAD.encode(&pair));
     }

@@ -1,7 +1,7 @@
 //! The specification of a multi-step check: HTTP requests that share variables and yield one result.
 //!
-//! A step is stored as a template, and is rendered to an [`HttpSpec`] in each run. Steps are readable
-//! by everyone who can read the monitor, so they refer to secrets only by name.
+//! A step is stored as a template, and is rendered to an [`HttpSpec`] in each run. Editors and exports
+//! show steps, so they refer to secrets only by name.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -225,7 +225,8 @@ impl Check for MultistepSpec {
             }
             for name in step.template.literal_credentials() {
                 warnings.push(format!(
-                    "{}: `{name}` looks like a credential, and every viewer can read the steps; {}",
+                    "{}: `{name}` looks like a credential, and editors and exports show the steps; \
+                     replace the credential, {}",
                     step.label(index),
                     draft::SECRET_REMEDY
                 ));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use prost::Message;
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::id::{ChannelId, MonitorId};
-use vigilmon_common::monitor::CompactMonitor;
+use vigilmon_common::monitor::{self, CompactMonitor};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, StoredValue};
 use vigilmon_common::notify::service::URL;
@@ -19,12 +19,12 @@ use vigilmon_common::references::existing;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::Configuration;
-use vigilmon_proto::convert::channel::{channel_to_wire, report_to_wire, route_to_wire};
+use vigilmon_proto::convert::channel::{self, channel_to_wire, report_to_wire, route_to_wire};
 use vigilmon_proto::convert::heartbeat::heartbeat_to_wire;
 use vigilmon_proto::convert::monitor::monitor_to_wire;
 use vigilmon_proto::convert::objective::objective_to_wire;
 use vigilmon_proto::convert::silence::definition_to_wire;
-use vigilmon_proto::convert::spec::kind_to_wire;
+use vigilmon_proto::convert::spec::{self, kind_to_wire};
 use vigilmon_proto::convert::status_page::status_page_to_wire;
 use vigilmon_proto::limits::PAGE_BYTES;
 use vigilmon_proto::v1;
@@ -40,6 +40,8 @@ pub(super) struct Export<'a> {
     pub(super) now: Time,
     /// Decrypts channel secrets. Without it, all secrets are redacted.
     pub(super) key: Option<&'a SecretKey>,
+    /// Whether the caller's role is below editor.
+    pub(super) is_for_viewer: bool,
 }
 
 impl Export<'_> {
@@ -70,6 +72,7 @@ impl Export<'_> {
             channels: channels.map(|it| (it.id, it.name.clone())).collect(),
             watched: self.current.watched_names(),
             show_secrets: self.key.is_some(),
+            is_for_viewer: self.is_for_viewer,
         })
     }
 
@@ -89,6 +92,9 @@ impl Export<'_> {
             wire.fill_notify_shifts(self.current.notify_shifts.contains(&channel.id));
             if let (Some(key), Some(kind)) = (self.key, &mut wire.kind) {
                 reveal(kind, channel, key)?;
+            }
+            if self.is_for_viewer {
+                channel::mask_for_viewer(&mut wire);
             }
             let has_secrets = matches!(
                 channel.kind,
@@ -269,6 +275,7 @@ struct PartStream {
     channels: HashMap<ChannelId, Name>,
     watched: HashMap<MonitorId, Name>,
     show_secrets: bool,
+    is_for_viewer: bool,
 }
 
 impl Iterator for PartStream {
@@ -288,6 +295,13 @@ impl Iterator for PartStream {
                 let complete = Some(kind_to_wire(&monitor.spec.kind));
                 let spec = wire.spec.get_or_insert_default();
                 spec.depends_on = parent_names(&monitor.spec.depends_on);
+                if self.is_for_viewer {
+                    spec::mask_for_viewer(spec);
+                    if matches!(monitor.spec.kind, monitor::Kind::Multistep(_)) {
+                        let name = &monitor.spec.name;
+                        parts.omit(format!("the steps of monitor {name}: export as an editor"));
+                    }
+                }
                 let redacted = !self.show_secrets && spec.kind != complete;
                 if self.show_secrets {
                     spec.kind = complete;

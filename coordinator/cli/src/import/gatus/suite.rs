@@ -231,7 +231,7 @@ fn add_notes(suite: &Value, import: &mut Import) {
          Gatus; regions run a suite concurrently, so use `{{uuid}}` for names that must be unique",
     );
     import.note(
-        "viewers can read the steps of a suite; move any credentials that remain in their URLs \
+        "editors can read the steps of a suite; move any credentials that remain in their URLs \
          and bodies to `secret`",
     );
     if !suite.get("alerts").is_null() {

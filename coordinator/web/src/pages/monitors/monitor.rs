@@ -240,7 +240,8 @@ async fn build_page(
         0 => format!("{} (no eligible region)", spec.quorum),
         eligible => format!("{} ({} of {eligible})", spec.quorum, view.required),
     };
-    let masked = spec_to_edit(spec);
+    let mut masked = spec_to_edit(spec);
+    api::monitor::mask_for_role(ctx, &mut masked);
     let settings = summary::settings(&masked).into_iter();
     let settings = settings.map(|(key, value)| (layout::label(key), value));
     let is_failing = |one: &&RegionResult| {

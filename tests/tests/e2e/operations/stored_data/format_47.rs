@@ -17,6 +17,14 @@ use crate::fixture::WAIT_TIMEOUT;
 /// Shortly after the sample's coordinator was stopped.
 const STOPPED: &str = "2027-01-10T07:49:30Z";
 
+/// Version 0.11.0 showed a username without a password in a plain export.
+fn expected_output() -> Value {
+    let mut output = recorded_output(47);
+    let export = output["export"].as_str().unwrap();
+    output["export"] = export.replace("basic: sample_key:", "basic: …:").into();
+    output
+}
+
 /// Sends a failure ping to a heartbeat, and returns the ID of its incident.
 fn report_failure(cli: &Cli, heartbeat: &str) -> String {
     let show = || cli.json(&["heartbeat", "show", heartbeat]);
@@ -29,7 +37,7 @@ fn report_failure(cli: &Cli, heartbeat: &str) -> String {
 
 #[test]
 fn the_settings_projects_incidents_and_mailings_are_complete() {
-    let recorded = recorded_output(47);
+    let recorded = expected_output();
     for directory in directory_and_backup(47) {
         // With a valid file, `configuration_rejected` would resolve.
         let options = starting_at(STOPPED).args(&["-f", "missing.yaml"]);
@@ -93,8 +101,8 @@ fn the_restored_incident_alerts_again_and_the_project_can_be_resumed() {
 }
 
 #[test]
-fn the_original_file_and_the_exports_apply_without_changes() {
-    let recorded = recorded_output(47);
+fn the_original_file_and_the_exports_change_only_the_default_grace_period() {
+    let recorded = expected_output();
     let file = sample(47, "config.yaml");
     let options = starting_at(STOPPED).args(&["-f", file.to_str().unwrap()]);
     for directory in directory_and_backup(47) {

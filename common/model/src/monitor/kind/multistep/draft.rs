@@ -107,7 +107,8 @@ impl MultistepDraft {
             url.unwrap_or_else(|| Url::parse(STAND_IN_URL).expect("the constant URL is valid"));
         let secrets = self.check_secrets(&mut problems);
         if self.steps.is_empty() {
-            let remedy = "specify at least one, such as `- url: /login`";
+            let remedy = "specify at least one, such as `- url: /login`; if this is a viewer's export, \
+                          export as an editor";
             problems.add("steps", "the check has no steps", remedy);
         } else if self.steps.len() > STEPS_MAX {
             let message = format!("too many steps ({})", self.steps.len());

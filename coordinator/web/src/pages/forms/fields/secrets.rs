@@ -47,7 +47,8 @@ fn split_at_secret<'a, M>(key: &Key<M>, text: &'a str) -> Option<(&'a str, &'a s
             Some(("", text))
         }
         ValueType::Secrets(_) => after('='),
-        ValueType::Basic(_) => after(':'),
+        // Without a password, the username is the secret.
+        ValueType::Basic(_) => after(':').map(|it| if it.1.is_empty() { ("", text) } else { it }),
         ValueType::RequestHeaders(_) => {
             let (name, value) = text.split_once(':')?;
             let value = value.trim_start();
