@@ -127,6 +127,10 @@ fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
             .disabling(),
         403 => outcome.with_hint("check ip_bans.yaml for the coordinator's address"),
         404 | 405 => outcome.with_hint("set --home-assistant to the URL without a page path"),
+        // The other devices have been notified by then, and each retry notifies them again.
+        500 => outcome.with_hint(
+            "a device with only local push may be offline; use one channel per device (--action)",
+        ),
         _ => outcome,
     }
 }

@@ -146,6 +146,12 @@ fn a_failed_test_names_the_setting_to_fix() {
     let (home, token) = (Mock::start(home_assistant::respond), home_assistant::TOKEN);
     let flags = format!("--home-assistant URL --access-token {token} --action pixel");
     fails(&home, &flags, &["400", "notify.pixel exists"]);
+    let with_offline_device = Mock::start(|_, _| (500, serde_json::Value::Null));
+    fails(
+        &with_offline_device,
+        &flags,
+        &["500", "one channel per device"],
+    );
 }
 
 #[test]
