@@ -11,7 +11,7 @@
 //! |---|---|
 //! | Configuration | `channel`, `email`, `zone`, `route` (validation), `routing` (a project's snapshot) |
 //! | Selecting recipients | `matching`, `on_call`, `audience` |
-//! | Creating outbox entries | `plan`, `steps`, `reminders`, `warnings` |
+//! | Creating outbox entries | `plan`, `steps`, `reminders`, `warnings`, `keepalive` |
 //! | Holding entries | `hold`, `silenced`, `dependencies` |
 //! | Notifying later | `reroute` (after an edit), `handoff`, `system`, `resend` |
 //! | Inputs for incident decisions | `feedback` |
@@ -34,6 +34,7 @@ pub mod feedback;
 pub mod gaps;
 pub mod handoff;
 pub mod hold;
+pub mod keepalive;
 pub mod label_matchers;
 pub mod marker;
 pub mod matching;

@@ -38,6 +38,8 @@ pub(super) const LABELS: &str = "Labels";
 pub(super) const DESCRIPTION: &str = "Description";
 /// The name under which the runbook URL is shown.
 pub(super) const RUNBOOK: &str = "Runbook";
+const KEEPALIVE: &str =
+    "Vigilmon can reach this channel. This card keeps its workflow active. No action is needed.";
 
 /// A human-readable notification, independent of the channel type.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -111,6 +113,9 @@ impl Message {
     ) -> Self {
         if let Some(summary) = &body.data.report {
             return report::of_report(summary);
+        }
+        if body.event == super::keepalive::EVENT {
+            return Self::new(Marker::Grey, KEEPALIVE.to_owned());
         }
         let body = &with_local_texts(body, zone);
         let data = &body.data;

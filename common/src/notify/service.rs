@@ -127,6 +127,9 @@ pub struct Service {
     pub connection_limit: Option<usize>,
     /// The shortest time between the starts of two attempts, if the service rejects bursts.
     pub min_interval: Option<Duration>,
+    /// If the service disables an unused destination, the quiet time after which it gets a
+    /// [keepalive](super::keepalive).
+    pub keepalive: Option<Duration>,
     /// The hosts that belong exclusively to this service, if any.
     pub site: Option<Site>,
 }
@@ -245,6 +248,7 @@ impl Service {
         rate_limit: None,
         connection_limit: None,
         min_interval: None,
+        keepalive: None,
         site: None,
     };
 

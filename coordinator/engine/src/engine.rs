@@ -31,6 +31,7 @@ mod incidents;
 mod incoming;
 mod janitor;
 mod jumps;
+mod keepalives;
 mod mailings;
 mod maintenance;
 mod notifier;

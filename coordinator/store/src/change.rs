@@ -109,7 +109,8 @@ pub enum Change {
     RemoveAgentToken(TokenId),
     PutApiToken(ApiTokenRecord),
     RemoveApiToken(TokenId),
-    /// How often a system cause, such as `region_lost:us-east`, has opened an incident.
+    /// How often a system cause, such as `region_lost:us-east`, has opened an incident. Other keys hold a
+    /// number for a channel, such as [`keepalive_key`].
     PutGeneration(String, u64),
     RemoveGeneration(String),
     /// The revision of the assignments.
@@ -445,4 +446,11 @@ impl From<MemberRole> for Role {
             MemberRole::Viewer => Self::Viewer,
         }
     }
+}
+
+/// The generation with a channel's last known delivery or keepalive, in Unix milliseconds. It is removed
+/// with the channel.
+#[must_use]
+pub fn keepalive_key(channel: ChannelId) -> String {
+    format!("keepalive/{channel}")
 }

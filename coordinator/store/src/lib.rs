@@ -63,7 +63,7 @@ pub mod undo;
 
 pub use change::{
     AgentRecord, AgentTokenRecord, ApiTokenRecord, Change, CommitNo, IncomingKey, PingKeyRecord,
-    RegionRecord, Role, State,
+    RegionRecord, Role, State, keepalive_key,
 };
 pub use data_dir::{DataDir, DataDirError};
 pub use erasure::Erasure;

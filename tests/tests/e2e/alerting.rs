@@ -16,6 +16,7 @@ mod fallback_pagers;
 mod hosted_channels;
 pub(crate) mod incident_context;
 mod incoming;
+mod keepalives;
 mod lost_regions;
 mod mail;
 mod maintenance;

@@ -42,6 +42,9 @@ pub static TEAMS: Service = Service {
         messages: 25,
         window: Duration::from_secs(300),
     }),
+    // Microsoft warns the owners of a workflow after 60 days without a request, and may turn it off after 90:
+    // https://learn.microsoft.com/en-us/power-automate/limits-and-config
+    keepalive: Some(Duration::from_hours(40 * 24)),
     ..Service::DEFAULT
 };
 

@@ -44,6 +44,7 @@ mod failing_channels;
 mod health;
 mod heartbeats;
 mod incoming;
+mod keepalives;
 mod mailings;
 mod maintenance;
 mod monitors;

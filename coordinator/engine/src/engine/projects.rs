@@ -49,6 +49,8 @@ pub struct ProjectState {
     /// Replaced through [`Projects::publish`].
     routing: ArcSwap<Routing>,
     failing: parking_lot::Mutex<FailingChannels>,
+    /// The stored times of the channels that need keepalives. Only the fleet owner changes them.
+    pub(crate) keepalives: parking_lot::Mutex<BTreeMap<ChannelId, Time>>,
     /// Open and recently resolved incidents, as last committed.
     pub incidents: SharedIncidents,
     pub(crate) maintenance: SharedMaintenance,
@@ -176,6 +178,7 @@ impl Projects {
         for project in projects.all() {
             let failing = FailingChannels::load(&project, &state.generations);
             *project.failing() = failing;
+            super::keepalives::load(&project, &state.generations);
             let mut routing = Routing::clone(&project.routing());
             routing.failing = projects.failing_channels(&project);
             projects.set_on_call(&project, &mut routing, now);
@@ -476,6 +479,7 @@ fn new_state(
         settings: ArcSwap::from_pointee(settings),
         routing: ArcSwap::from_pointee(routing(&directory, url, epoch)),
         failing: Default::default(),
+        keepalives: Default::default(),
         directory: SharedDirectory::new(directory),
         incidents: SharedIncidents::default(),
         maintenance: SharedMaintenance::default(),

@@ -1,4 +1,4 @@
-//! The task that creates scheduled uptime reports.
+//! The task that creates scheduled uptime reports and [keepalives](super::keepalives).
 //!
 //! It computes one report at a time outside the owners, so that a large one delays no alert. The
 //! fleet owner only commits the result.
@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use vigilmon_common::decide::Status;
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::{Scope, Subject};
+use vigilmon_common::notify::keepalive;
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::report::{
     ChannelReport, Firing, Period, ReportItem, Schedule, Step, Summary, dashboard_link,
@@ -47,7 +48,7 @@ impl ReportInputs {
     }
 }
 
-/// Runs until `stop`. The task has no timer until the fleet owner finds a report.
+/// Runs until `stop`. The task has no timer until the fleet owner finds a channel that needs it.
 pub(super) async fn run(engine: Handle, stop: CancellationToken) -> anyhow::Result<()> {
     loop {
         let pass = async {
@@ -66,20 +67,31 @@ pub(super) async fn run(engine: Handle, stop: CancellationToken) -> anyhow::Resu
     }
 }
 
-/// Creates the due reports of all projects. Returns `false` if one must be retried.
+/// Creates the due reports and keepalives of all projects. Returns `false` if one must be retried.
 pub(super) async fn send_due(engine: &Handle) -> bool {
     let mut is_complete = true;
     for project in engine.context.projects.all() {
-        let channels: Vec<ChannelId> = project.directory.read().reports().keys().copied().collect();
+        let channels: Vec<ChannelId> = scheduled_channels(&project.directory.read()).collect();
         let project = engine.in_project_of(project.id);
         for channel in channels {
             if let Err(error) = project.follow_schedule(channel).await {
                 tracing::warn!(%channel, %error, "uptime report not created");
                 is_complete = false;
             }
+            if let Err(error) = project.keep_alive(channel).await {
+                tracing::warn!(%channel, %error, "keepalive not created");
+                is_complete = false;
+            }
         }
     }
     is_complete
+}
+
+/// The channels that have a report or need keepalives.
+pub(super) fn scheduled_channels(directory: &Directory) -> impl Iterator<Item = ChannelId> {
+    let all = directory.channels().values();
+    all.filter(|it| keepalive::is_needed(it) || directory.reports().contains_key(&it.id))
+        .map(|it| it.id)
 }
 
 impl Handle {

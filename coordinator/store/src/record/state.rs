@@ -312,6 +312,7 @@ impl Writes {
                 self.remove(fleet(Table::Report, id.as_bytes()));
                 self.remove(fleet(Table::Overrides, id.as_bytes()));
                 self.remove(fleet(Table::ShiftNotices, id.as_bytes()));
+                self.remove(generation_key(&crate::keepalive_key(id)));
             }
             Change::PutReport(id, it) => self.put(fleet(Table::Report, id.as_bytes()), &*it),
             Change::RemoveReport(id) => self.remove(fleet(Table::Report, id.as_bytes())),

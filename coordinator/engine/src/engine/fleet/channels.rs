@@ -5,9 +5,9 @@ use vigilmon_common::identity::resent_warning_id;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::body::ShiftPart;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
-use vigilmon_common::notify::exclusion;
 use vigilmon_common::notify::outbox::{OutboxEntry, OutboxEntrySubject, Purpose, Recipients};
 use vigilmon_common::notify::plan::channel_test_entry;
+use vigilmon_common::notify::{exclusion, keepalive};
 use vigilmon_common::references::restore::RemovedReferences;
 use vigilmon_common::references::{Edit, override_users};
 use vigilmon_common::report::{ChannelReport, ReportUpdate, check_channel_type};
@@ -30,7 +30,7 @@ fn resend_entry(record: DeliveryRecord, id: u64, now: Time) -> Option<OutboxEntr
     let subject = match record.incident {
         Some(incident) => OutboxEntrySubject::Incident(incident),
         None if is_test => OutboxEntrySubject::Test(record.key.clone()),
-        None if record.event == vigilmon_common::report::EVENT => {
+        None if [vigilmon_common::report::EVENT, keepalive::EVENT].contains(&&*record.event) => {
             OutboxEntrySubject::Report(record.key.clone())
         }
         None if record.event == ShiftPart::EVENT => OutboxEntrySubject::Shift(record.key.clone()),

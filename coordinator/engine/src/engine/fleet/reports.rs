@@ -8,14 +8,14 @@ use vigilmon_store::Change;
 use super::{Failure, Fleet, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object};
-use crate::engine::reports::ReportInputs;
+use crate::engine::reports::{ReportInputs, scheduled_channels};
 
 impl Fleet {
     pub(super) fn wake_reports(&self) {
         let projects = self.context.projects.all();
         if projects
             .iter()
-            .any(|it| !it.directory.read().reports().is_empty())
+            .any(|it| scheduled_channels(&it.directory.read()).next().is_some())
         {
             self.context.has_reports.notify_one();
         }
