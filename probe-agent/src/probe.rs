@@ -34,6 +34,8 @@ pub struct CheckOutput {
     pub trace: Option<Arc<CheckTrace>>,
     /// The attempted addresses, if none of them responded.
     pub unanswered: Vec<IpAddr>,
+    /// Whether a slow response counts as up, because the agent may have caused its latency.
+    pub(crate) is_slowness_excused: bool,
 }
 
 impl CheckOutput {
@@ -48,6 +50,18 @@ impl CheckOutput {
             certificate: None,
             trace: None,
             unanswered: Vec::new(),
+            is_slowness_excused: false,
+        }
+    }
+
+    /// Reports a response that is degraded by its latency as up, so that it keeps its vote.
+    pub(crate) fn excuse_slowness(&mut self) {
+        if matches!(&self.outcome, Outcome::Degraded(it) if it.code == ReasonCode::Latency) {
+            (self.outcome, self.is_slowness_excused) = (Outcome::Up, true);
+            self.observation.take_if(|it| it.steps.is_empty());
+            if let Some(observation) = &mut self.observation {
+                observation.assertions.clear();
+            }
         }
     }
 

@@ -132,9 +132,17 @@ impl Trace {
     }
 
     /// Replaces an evaluated result if a stall puts it in doubt.
-    pub(super) fn unless_stalled(&self, checked: CheckOutput, stall: Option<Stall>) -> CheckOutput {
-        let stall = stall.filter(|stall| stall.discards(&checked.outcome));
-        stall.map_or(checked, |stall| *self.stalled(stall))
+    pub(super) fn unless_stalled(
+        &self,
+        mut checked: CheckOutput,
+        stall: Option<Stall>,
+    ) -> CheckOutput {
+        let Some(stall) = stall else { return checked };
+        checked.excuse_slowness();
+        match stall.discards(&checked.outcome) {
+            true => *self.stalled(stall),
+            false => checked,
+        }
     }
 
     /// The result after a stall of the process. It is inconclusive, because neither a failure nor

@@ -205,15 +205,17 @@ impl<P: Probe> Runner<P> {
     }
 
     fn account_for_thread_time(&mut self, finished: &mut FinishedCheck) {
-        let (mut time, outcome) = (finished.time, &mut finished.checked.outcome);
+        let (mut time, checked) = (finished.time, &mut finished.checked);
         self.balancer.record(time);
         let now = self.clock.monotonic();
-        time.add_stalls(self.balancer.pace().lock().recent_stalls(now), outcome);
-        if time.delay.is_zero() {
-            return;
-        }
-        time.discard_if_delayed(outcome, finished.duration);
-        if outcome.reason().map(|it| it.code) == Some(ReasonCode::AgentOverload) {
+        time.add_stalls(
+            self.balancer.pace().lock().recent_stalls(now),
+            &checked.outcome,
+        );
+        time.discard_if_delayed(checked, finished.duration);
+        let is_discarded =
+            checked.outcome.reason().map(|it| it.code) == Some(ReasonCode::AgentOverload);
+        if checked.is_slowness_excused || (is_discarded && !time.delay.is_zero()) {
             self.scheduler.record_cpu_shortage(self.clock.now());
         }
     }

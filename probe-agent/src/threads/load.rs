@@ -18,6 +18,7 @@ use vigilmon_model::duration;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 
 use super::SharedPace;
+use crate::probe::CheckOutput;
 use crate::time::AgentClock;
 
 /// With this backlog, the threads count as saturated.
@@ -136,17 +137,21 @@ impl ThreadTime {
         }
     }
 
-    /// Makes the outcome of a check inconclusive if the delay may have caused it.
-    pub(crate) fn discard_if_delayed(self, outcome: &mut Outcome, duration: Duration) {
+    /// Makes a failure inconclusive, and a slow pass up, if the delay may have caused it.
+    pub(crate) fn discard_if_delayed(self, checked: &mut CheckOutput, duration: Duration) {
         use ReasonCode::{DnsFailure, Latency, OauthToken, PingLoss, Timeout};
         let delay = self.delay.min(DELAY_MAX);
-        if let Outcome::Down(reason) | Outcome::Degraded(reason) = outcome
+        if let Outcome::Down(reason) | Outcome::Degraded(reason) = &checked.outcome
             && [Timeout, Latency, PingLoss, DnsFailure, OauthToken].contains(&reason.code)
             && delay * DELAY_SHARE_DIVISOR > duration
         {
+            checked.excuse_slowness();
+            if checked.is_slowness_excused {
+                return;
+            }
             let delay = duration::rounded(delay);
             let text = format!("CPU saturation on the agent delayed the check by up to {delay}");
-            *outcome = Outcome::Inconclusive(Reason::new(ReasonCode::AgentOverload, text));
+            checked.outcome = Outcome::Inconclusive(Reason::new(ReasonCode::AgentOverload, text));
         }
     }
 }

@@ -11,6 +11,7 @@ use vigilmon_model::time::Time;
 use vigilmon_runtime::clock::Clock;
 
 use super::*;
+use crate::probe::CheckOutput;
 use crate::time::AgentClock;
 
 #[derive(Default)]
@@ -73,9 +74,9 @@ impl Fixture {
         }
         respond.send(Outcome::Down(Reason::new(code, ""))).unwrap();
         let (outcome, time) = check.await;
-        let mut outcome = outcome.unwrap();
-        time.discard_if_delayed(&mut outcome, Duration::from_millis(millis));
-        outcome.is_down()
+        let mut checked = CheckOutput::bare(outcome.unwrap());
+        time.discard_if_delayed(&mut checked, Duration::from_millis(millis));
+        checked.outcome.is_down()
     }
 }
 
@@ -176,10 +177,29 @@ async fn only_the_time_since_a_wakeup_is_a_delay() {
 
 /// Whether a failure after 700 ms counts at this monotonic time.
 fn counts(code: ReasonCode, pace: &Pace, now: Duration) -> bool {
-    let (mut time, mut outcome) = (ThreadTime::default(), Outcome::Down(Reason::new(code, "")));
-    time.add_stalls(pace.recent_stalls(now), &outcome);
-    time.discard_if_delayed(&mut outcome, Duration::from_millis(700));
-    outcome.is_down()
+    let mut time = ThreadTime::default();
+    let mut checked = CheckOutput::bare(Outcome::Down(Reason::new(code, "")));
+    time.add_stalls(pace.recent_stalls(now), &checked.outcome);
+    time.discard_if_delayed(&mut checked, Duration::from_millis(700));
+    checked.outcome.is_down()
+}
+
+#[test]
+fn a_delay_makes_a_slow_pass_up_and_an_exceeded_latency_limit_inconclusive() {
+    let slow = || Reason::new(ReasonCode::Latency, "");
+    let after = |delay: u64, outcome| {
+        let mut checked = CheckOutput::bare(outcome);
+        let delay = Duration::from_millis(delay);
+        let time = ThreadTime {
+            delay,
+            ..ThreadTime::default()
+        };
+        time.discard_if_delayed(&mut checked, Duration::from_secs(1));
+        (checked.outcome.kind().as_str(), checked.is_slowness_excused)
+    };
+    assert_eq!(after(100, Outcome::Degraded(slow())), ("degraded", false));
+    assert_eq!(after(300, Outcome::Degraded(slow())), ("up", true));
+    assert_eq!(after(300, Outcome::Down(slow())), ("inconclusive", false));
 }
 
 #[test]

@@ -12,3 +12,4 @@ mod outbound_proxy;
 mod references;
 mod region_changes;
 mod remote_agents;
+mod short_stalls;

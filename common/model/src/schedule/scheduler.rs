@@ -152,16 +152,16 @@ impl Scheduler {
         }
     }
 
-    /// Records that a check was late or inconclusive because the agent's threads were saturated.
+    /// Records that a check was late or could not be evaluated because the agent's threads were saturated.
     pub fn record_cpu_shortage(&mut self, now: Now) {
         self.cpu_shortage.record_delay(now.monotonic);
     }
 
-    /// The fault to report while checks keep being late or inconclusive for lack of capacity.
+    /// The fault to report while checks keep being late or unevaluated for lack of capacity.
     #[must_use]
     pub fn overload(&self, now: Now) -> Option<Reason> {
         if self.cpu_shortage.is_active(now.monotonic) {
-            let text = "checks are late or inconclusive because its CPUs are saturated";
+            let text = "checks are late or inconclusive, or slow responses count as up, because its CPUs are saturated";
             return Some(Reason::new(ReasonCode::AgentOverload, text));
         }
         let is_overloaded = |pool: &Pool| self.overload[*pool as usize].is_active(now.monotonic);

@@ -99,16 +99,37 @@ async fn a_pass_counts_only_after_a_short_stall() {
 }
 
 #[tokio::test]
-async fn steps_that_are_slow_because_of_a_stall_are_inconclusive() {
-    let options = OptionsDraft {
-        degraded_latency: Some(vec![Duration::from_millis(500)]),
-        ..OptionsDraft::default()
+async fn a_response_that_is_slow_after_a_short_stall_is_neither_degraded_nor_down() {
+    let limit = Duration::from_millis(500);
+    let check = async |has_steps: bool, options: OptionsDraft| {
+        stalled(|address| match has_steps {
+            true => spec_with(&format!("http://{address}"), vec![step("/200")], options),
+            false => {
+                let http = HttpDraft {
+                    degraded_latency: options.degraded_latency,
+                    max_latency: options.max_latency,
+                    ..HttpDraft::default()
+                };
+                spec(&format!("http://{address}/200"), http)
+            }
+        })
+        .await
     };
-    let slow = |address| spec_with(&format!("http://{address}"), vec![step("/200")], options);
-    assert_eq!(
-        inconclusive(&stalled(slow).await).0,
-        ReasonCode::AgentOverload
-    );
+    for has_steps in [false, true] {
+        let degraded = OptionsDraft {
+            degraded_latency: Some(vec![limit]),
+            ..OptionsDraft::default()
+        };
+        let checked = check(has_steps, degraded).await;
+        assert_eq!(checked.outcome, Outcome::Up);
+        assert!(checked.is_slowness_excused);
+        let down = OptionsDraft {
+            max_latency: Some(limit),
+            ..OptionsDraft::default()
+        };
+        let checked = check(has_steps, down).await;
+        assert_eq!(inconclusive(&checked).0, ReasonCode::AgentOverload);
+    }
 }
 
 #[tokio::test]
