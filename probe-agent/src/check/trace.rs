@@ -20,6 +20,7 @@ use super::addresses::Server;
 use super::failure::Failure;
 use super::http_client::intermediary::Detour;
 use super::pause::{RunResult, Stall};
+use super::protocols::dns::TcpRetry;
 use crate::check::transport::tls;
 use crate::probe::CheckOutput;
 
@@ -49,6 +50,8 @@ pub(super) struct Trace {
     pub(super) http1_only: bool,
     /// Whether any byte of an HTTP/1 response has arrived.
     pub(super) has_received: bool,
+    /// Where a DNS query records its retry over TCP.
+    pub(super) tcp_retry: Option<TcpRetry>,
     /// The secrets of all hops, to be masked wherever a result quotes the response.
     pub(super) secrets: SentSecrets,
 }
@@ -72,6 +75,7 @@ impl Trace {
             servers: Vec::new(),
             http1_only: false,
             has_received: false,
+            tcp_retry: None,
             secrets: SentSecrets::default(),
         }
     }

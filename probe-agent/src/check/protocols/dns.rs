@@ -12,6 +12,8 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use hickory_proto::op::{Edns, Header, Message, MessageType, Query, ResponseCode};
@@ -49,10 +51,45 @@ const DATAGRAM_MAX: usize = 4096;
 /// Maximum length of a CNAME chain that is reported. Resolvers give up earlier.
 const ALIASES_MAX: usize = 20;
 
+pub(in crate::check) const RETRY_FAILED: &str =
+    "the UDP response was truncated, and the retry over TCP failed";
+
+/// Whether a retry over TCP has begun and not succeeded. Clones share that, so it outlives a query that times out.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TcpRetry(Arc<AtomicBool>);
+
+impl TcpRetry {
+    /// A trace whose queries record their retries here.
+    pub(in crate::check) fn trace(&self) -> Trace {
+        let mut trace = Trace::begin();
+        trace.tcp_retry = Some(self.clone());
+        trace
+    }
+
+    pub(in crate::check) fn has_failed(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Replaces the text of a lookup that got no response, if the retry is the cause.
+    pub(in crate::check) fn explain(&self, host: &str, mut failure: Failure) -> Failure {
+        if self.has_failed()
+            && !failure.is_exhaustion()
+            && let Outcome::Down(reason) | Outcome::Inconclusive(reason) = &mut failure.outcome
+        {
+            *reason = Reason::new(
+                reason.code,
+                format!("{host} cannot be resolved: {RETRY_FAILED}"),
+            );
+        }
+        failure
+    }
+}
+
 pub(crate) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) -> CheckOutput {
     let watch = Stopwatch::start();
     let deadline = clock::tokio_now() + timeout;
-    let mut trace = Trace::begin();
+    let retry = TcpRetry::default();
+    let mut trace = retry.trace();
     let mut liveness = checker.resolver.liveness(ResolverId::System, deadline);
     let querying = Box::pin(look_up(checker, spec, deadline, &mut liveness, &mut trace));
     let mut ran = pause::until(deadline, checker.limits.stall_threshold, querying).await;
@@ -68,19 +105,26 @@ pub(crate) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) 
         Ok(answered) => {
             trace.unless_stalled(trace.to_checked(spec.evaluate(&answered, duration)), stall)
         }
-        Err(checked) if spec.uses_system_resolver() && !is_domain_silent => {
-            blame_system_resolver(*checked)
+        Err(mut checked) => {
+            let mut problem = "did not respond";
+            if let (true, Outcome::Down(reason)) = (retry.has_failed(), &mut checked.outcome) {
+                *reason = Reason::new(reason.code, format!("{RETRY_FAILED}: {}", reason.text));
+                problem = "failed";
+            }
+            match spec.uses_system_resolver() && !is_domain_silent {
+                true => blame_system_resolver(*checked, problem),
+                false => *checked,
+            }
         }
-        Err(checked) => *checked,
     }
 }
 
 /// Makes a failure to get a response from the system resolver inconclusive.
-fn blame_system_resolver(checked: CheckOutput) -> CheckOutput {
+fn blame_system_resolver(checked: CheckOutput, problem: &str) -> CheckOutput {
     let Outcome::Down(reason) = checked.outcome else {
         return checked;
     };
-    let text = format!("the agent's DNS resolver did not respond: {reason}");
+    let text = format!("the agent's DNS resolver {problem}: {reason}");
     let mut observation = checked.observation.unwrap_or_default();
     RESOLVER_HINT.clone_into(&mut observation.hint);
     CheckOutput {
@@ -178,8 +222,9 @@ async fn query_by_name(
         Outcome::Up | Outcome::Degraded(_) | Outcome::Inconclusive(_) => failure,
     })?;
     let (transport, may_fall_back) = (spec.transport, spec.rcode != Rcode::FORMERR);
+    let retry = &trace.tcp_retry.clone().unwrap_or_default();
     let attempt = |address| async move {
-        let mut own = Trace::begin();
+        let mut own = retry.trace();
         let response = query(
             address,
             transport,
@@ -329,12 +374,17 @@ async fn exchange(
     question: &Message,
     trace: &mut Trace,
 ) -> Result<Message, Failure> {
-    if transport == Transport::Udp
-        && let Some(response) = over_udp(resend, server, question, trace).await?
-    {
+    if transport != Transport::Udp {
+        return over_tcp(server, question, trace).await;
+    }
+    if let Some(response) = over_udp(resend, server, question, trace).await? {
         return Ok(response);
     }
-    over_tcp(server, question, trace).await
+    let TcpRetry(is_pending) = trace.tcp_retry.clone().unwrap_or_default();
+    is_pending.store(true, Ordering::Relaxed);
+    let response = over_tcp(server, question, trace).await?;
+    is_pending.store(false, Ordering::Relaxed);
+    Ok(response)
 }
 
 /// Returns `None` if the response is truncated.

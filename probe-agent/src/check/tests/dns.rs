@@ -11,14 +11,17 @@ use hickory_proto::rr::rdata::{A, CNAME, NS, TXT};
 use hickory_proto::rr::{RData, Record};
 use parking_lot::Mutex;
 use vigilmon_model::address::AddressPolicy;
-use vigilmon_model::monitor::{DnsDraft, KindDraft};
+use vigilmon_model::monitor::{DnsDraft, HttpDraft, KindDraft};
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_model::schedule::CheckSpec;
 
 use super::support::{TEST_TIMEOUT, checker, checker_of, down, inconclusive};
 use crate::check::Checker;
+use crate::check::protocols::dns::RETRY_FAILED;
 use crate::check::transport::resolve::tests::resolver_of;
 use crate::probe::CheckOutput;
+
+const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The transport on which a query arrived.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -175,8 +178,56 @@ async fn a_malformed_response_is_a_server_failure() {
         QueryTransport::Tcp => vec![],
     });
     let checked = run_check(server).await;
-    let text = format!("{server} closed the connection before the response was complete");
+    let text =
+        format!("{RETRY_FAILED}: {server} closed the connection before the response was complete");
     assert_eq!(down(&checked), (ReasonCode::DnsFailure, text.as_str()));
+}
+
+#[tokio::test]
+async fn every_failure_after_a_truncated_response_reports_the_truncation() {
+    for is_silent in [false, true] {
+        let server = name_server(move |question, transport| {
+            let response = dns_response(question, ResponseCode::NoError, &[address(1)]);
+            match transport {
+                QueryTransport::Udp if question.queries[0].name().is_root() => vec![response],
+                QueryTransport::Udp => vec![truncated(response)],
+                QueryTransport::Tcp => {
+                    std::thread::sleep(TEST_TIMEOUT * u32::from(is_silent));
+                    vec![]
+                }
+            }
+        });
+        let dns = |server| {
+            spec(
+                DnsDraft {
+                    server,
+                    ..DnsDraft::default()
+                },
+                SHORT_TIMEOUT,
+            )
+        };
+        let http = |resolver| {
+            let draft = HttpDraft {
+                resolver,
+                ..HttpDraft::default()
+            };
+            super::support::spec("http://shop.test/", draft)
+        };
+        let checker = with_system_server(server, AddressPolicy::local());
+        let (by_address, by_name) = (server.to_string(), format!("localhost:{}", server.port()));
+        let specs = [
+            dns(Some(by_address.clone())),
+            dns(Some(by_name)),
+            dns(None),
+            http(Some(by_address)),
+            http(None),
+        ];
+        let checks = specs.iter().map(|it| checker.check_once(it, SHORT_TIMEOUT));
+        for checked in futures_util::future::join_all(checks).await {
+            let text = &checked.outcome.reason().unwrap().text;
+            assert!(text.contains(RETRY_FAILED), "{is_silent}: {text}");
+        }
+    }
 }
 
 #[tokio::test]

@@ -142,6 +142,9 @@ impl Resolver {
         let failure = match searched.found {
             Ok(found) if found.is_empty() => no_address(&host, families.wanted),
             Ok(found) => return Ok(found),
+            Err(error @ QueryError::NoResponse) => lookup
+                .tcp_retry()
+                .explain(&host, failed(&host, error, is_working)),
             Err(error) => failed(&host, error, is_working),
         };
         Err(match searched.failed_expansion {

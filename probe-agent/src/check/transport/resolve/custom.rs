@@ -21,7 +21,6 @@ use super::{
 };
 use crate::check::failure::Failure;
 use crate::check::protocols::dns;
-use crate::check::trace::Trace;
 use crate::check::transport::connect;
 
 impl Resolver {
@@ -67,15 +66,21 @@ async fn lookup(
         let mut liveness = resolver.liveness(id, deadline);
         let question = dns::question(name.clone(), record);
         // The phases of the query are all part of the check's DNS phase.
-        let mut trace = Trace::begin();
+        let retry = dns::TcpRetry::default();
+        let mut trace = retry.trace();
         let query = dns::query(server.address, server.transport, question, true, &mut trace);
         let query = liveness.watch(server.address, server.transport, query);
-        let response = match timeout_at(deadline, query).await {
-            Ok(response) => response.map_err(|failure| unreachable(server, failure))?,
+        let response = timeout_at(deadline, query).await;
+        let problem = || match retry.has_failed() {
+            true => format!("failed: {}", dns::RETRY_FAILED),
+            false => "did not respond".to_owned(),
+        };
+        let response = match response {
+            Ok(response) => response.map_err(|failure| unreachable(server, &problem(), failure))?,
             Err(_) if liveness.blames_domain(&trace) => {
-                return Err(unresponsive_name_servers(host));
+                return Err(retry.explain(host, unresponsive_name_servers(host)));
             }
-            Err(_) => return Err(unusable(server, "did not respond")),
+            Err(_) => return Err(unusable(server, &problem())),
         };
         if response.response_code == ResponseCode::Refused {
             liveness.record_refusal();
@@ -127,9 +132,9 @@ fn check_rcode(
 }
 
 /// A failed exchange with the resolver is no evidence about the target.
-fn unreachable(server: &CustomResolver, failure: Failure) -> Failure {
+fn unreachable(server: &CustomResolver, problem: &str, failure: Failure) -> Failure {
     match &failure.outcome {
-        Outcome::Down(reason) => unusable(server, &format!("did not respond: {}", reason.text)),
+        Outcome::Down(reason) => unusable(server, &format!("{problem}: {}", reason.text)),
         Outcome::Up | Outcome::Degraded(_) | Outcome::Inconclusive(_) => failure,
     }
 }

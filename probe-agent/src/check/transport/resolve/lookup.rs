@@ -18,6 +18,7 @@ use vigilmon_runtime::clock;
 use super::name_server::{Found, Query, QueryError};
 use super::system::DnsConfig;
 use super::{REFUSED, is_no_response};
+use crate::check::protocols::dns::TcpRetry;
 
 /// The queries of one lookup. They stay open until it ends, so repeating one sends nothing.
 pub(super) struct Lookup<'a> {
@@ -110,6 +111,17 @@ impl<'a> Lookup<'a> {
             .lock()
             .keys()
             .any(|(_, _, queried)| queried == name)
+    }
+
+    /// The failed retry over TCP of an address query, or else one that has not failed.
+    pub(super) fn tcp_retry(&self) -> TcpRetry {
+        let sent = self.sent.lock();
+        let queries = sent.iter().filter(|((_, _, name), _)| !name.is_root());
+        let mut retries = queries.map(|(_, (_, it))| &it.tcp_retry);
+        retries
+            .find(|it| it.has_failed())
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// The start and the result of each completed address query.

@@ -17,8 +17,7 @@ use vigilmon_runtime::clock::Stopwatch;
 
 use super::{QUERIES_MAX, REFUSED};
 use crate::check::failure::Failure;
-use crate::check::protocols::dns::{self, Resend};
-use crate::check::trace::Trace;
+use crate::check::protocols::dns::{self, Resend, TcpRetry};
 
 /// How long lookups can join a query. Sharing limits the sockets that the monitors of one
 /// unresponsive domain hold. The first retransmission follows later, after 333 ms.
@@ -43,6 +42,7 @@ pub(super) enum QueryError {
 pub(super) struct Query {
     pub(super) found: Shared<BoxFuture<'static, Found>>,
     pub(super) port_closed: Arc<SetOnce<()>>,
+    pub(super) tcp_retry: TcpRetry,
 }
 
 type Joinable = HashMap<(Name, RecordType), Weak<Query>>;
@@ -75,10 +75,20 @@ impl NameServer {
         if let Some(query) = known.filter(|it| it.found.peek().is_none()) {
             return query;
         }
-        let port_closed = Arc::new(SetOnce::new());
-        let found = addresses(self.address, self.edns0, key.clone(), port_closed.clone());
+        let (port_closed, tcp_retry) = (Arc::new(SetOnce::new()), TcpRetry::default());
+        let found = addresses(
+            self.address,
+            self.edns0,
+            key.clone(),
+            port_closed.clone(),
+            tcp_retry.clone(),
+        );
         let found = found.boxed().shared();
-        let query = Arc::new(Query { found, port_closed });
+        let query = Arc::new(Query {
+            found,
+            port_closed,
+            tcp_retry,
+        });
         joinable.insert(key, Arc::downgrade(&query));
         query
     }
@@ -90,6 +100,7 @@ async fn addresses(
     edns0: bool,
     (mut name, record): (Name, RecordType),
     port_closed: Arc<SetOnce<()>>,
+    tcp_retry: TcpRetry,
 ) -> Found {
     let (mut target, mut may_retry) = (None, true);
     for _ in 0..QUERIES_MAX {
@@ -100,7 +111,7 @@ async fn addresses(
         }
         let mut question = dns::question(name.clone(), record);
         question.edns.take_if(|_| !edns0);
-        let (resend, trace) = (Resend::InBursts(&port_closed), &mut Trace::begin());
+        let (resend, trace) = (Resend::InBursts(&port_closed), &mut tcp_retry.trace());
         let query = dns::query_with(resend, server, Transport::Udp, question, edns0, trace);
         let response = match query.await {
             Ok(response) => response,
