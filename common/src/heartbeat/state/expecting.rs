@@ -6,8 +6,9 @@
 //! | cron     | the first whose window opens after `anchor` | opens … due + grace                     |
 //!
 //! The anchor is usually the last ping. After an unobserved miss, the end of the downtime replaces
-//! it. An open run with a time limit suspends the deadline until it ends or overruns. Repeated
-//! starts cannot suspend it for longer than one run could.
+//! it. After a long cron run, it is the instant before the next window opens. An open run with a time
+//! limit suspends the deadline until it ends or overruns. Repeated starts cannot suspend it for longer
+//! than one run could.
 
 use std::time::Duration;
 

@@ -14,7 +14,7 @@ use super::expecting::ExpectedPing;
 use super::incident::Cause;
 use crate::heartbeat::early_ends::is_late_start;
 use crate::heartbeat::interface::{Effect, LastPing};
-use crate::heartbeat::{HeartbeatStatus, Ping, Signal};
+use crate::heartbeat::{EARLY_MAX, HeartbeatStatus, Ping, Schedule, Signal};
 
 impl HeartbeatState {
     pub(super) fn on_ping(&mut self, ping: &Ping, now: Time, effects: &mut Vec<Effect>) {
@@ -38,6 +38,7 @@ impl HeartbeatState {
         let was_late = self.late_from().is_some_and(|from| ping.at > from);
         let satisfies = self.satisfies_deadline(ping);
         let missed_run = (!satisfies).then(|| self.missed_run(ping)).flatten();
+        let counts_at = self.before_next_window(ping).unwrap_or(ping.at);
         let earlier_runs = self.update_runs(ping, is_newest);
         let is_latest_result = self.record_result(ping);
         if ping.signal.is_success() {
@@ -65,7 +66,7 @@ impl HeartbeatState {
                 if !satisfies {
                     self.refresh(ping.at, effects);
                 } else {
-                    self.advance_deadline(ping.at, was_unobserved);
+                    self.advance_deadline(counts_at, was_unobserved);
                     if is_latest_result || ping.signal == Signal::Start {
                         self.apply_signal(ping, now, effects);
                     }
@@ -76,6 +77,22 @@ impl HeartbeatState {
                 }
             }
         }
+    }
+
+    /// The instant before a cron window opens, if the ping arrives in it before its due time and ends a run that
+    /// belongs to an earlier one. Such a result is no early ping for the next run.
+    fn before_next_window(&self, ping: &Ping) -> Option<Time> {
+        let Schedule::Cron(cron) = &self.heartbeat.spec.schedule else {
+            return None;
+        };
+        let started = self.durable.runs[self.run_ended_by(ping)?].started;
+        let first = cron.expected_after(started.max((ping.at - EARLY_MAX).moved(-1)));
+        let mut windows = std::iter::successors(first, |it| cron.expected_after(it.at));
+        let window = windows.find(|it| it.at > ping.at)?;
+        let own_due = *cron
+            .times_after(started - self.heartbeat.spec.grace, 1)
+            .first()?;
+        (window.opens <= ping.at && own_due < window.at).then(|| window.opens.moved(-1))
     }
 
     /// Records a success or failure ping. Returns whether it is the newest result.

@@ -21,25 +21,19 @@ impl HeartbeatState {
     /// Starts or ends the ping's run. Returns the number of open runs that began before the ended
     /// one.
     pub(super) fn update_runs(&mut self, ping: &Ping, is_newest: bool) -> usize {
-        if ping.shared {
-            return 0;
-        }
-        let durable = &mut self.durable;
-        let known = durable.runs.iter().position(|run| run.rid == ping.rid);
-        if ping.signal != Signal::Start {
-            // The previous run's end may arrive after this run's start.
-            let is_its_end = |index: &usize| durable.runs[*index].started <= ping.at;
-            let Some(index) = known.filter(is_its_end) else {
-                return 0;
-            };
-            let run = durable.runs.remove(index);
-            durable.last_run = Some(ping.at.since(run.started));
+        if let Some(index) = self.run_ended_by(ping) {
+            let run = self.durable.runs.remove(index);
+            self.durable.last_run = Some(ping.at.since(run.started));
             return index;
+        }
+        if ping.shared || ping.signal != Signal::Start {
+            return 0;
         }
         if !is_newest {
             // The run's end may already have been applied.
             return 0;
         }
+        let known = self.durable.runs.iter().position(|run| run.rid == ping.rid);
         if let Some(index) = known.or_else(|| self.evictable(ping.at)) {
             self.abandon_run(index, ping);
         }
@@ -62,6 +56,15 @@ impl HeartbeatState {
             is_reported: false,
         });
         0
+    }
+
+    /// The index of the open run that a ping ends.
+    pub(super) fn run_ended_by(&self, ping: &Ping) -> Option<usize> {
+        let runs = &self.durable.runs;
+        let index = runs.iter().position(|run| run.rid == ping.rid)?;
+        // The previous run's end may arrive after this run's start.
+        (!ping.shared && ping.signal != Signal::Start && runs[index].started <= ping.at)
+            .then_some(index)
     }
 
     /// The run to abandon before another is added: the oldest, if there are too many and it cannot

@@ -168,8 +168,63 @@ fn simulate(draft: &HeartbeatDraft, period: Duration, has_run_ids: bool, runs: &
     }
 }
 
+/// A cron job whose runs are skipped, or else end this many seconds before the next is due.
+fn simulate_long_runs(draft: &HeartbeatDraft, period: Duration, runs: &[Option<u64>]) {
+    let begin = at("2026-11-01T00:00:00Z");
+    let mut world = World::begin(draft, begin);
+    world.success();
+    for (number, margin) in (1..).zip(runs) {
+        let due = begin + period * number;
+        world.advance_to(due + secs(1));
+        if let Some(margin) = margin {
+            world.send(Signal::Start);
+            world.advance_to(due + period - secs(*margin));
+            world.success();
+            world.restart();
+        } else {
+            world.advance_to(due + world.heartbeat.spec.grace + secs(1));
+        }
+        assert_eq!(
+            world.state.incident().is_some(),
+            margin.is_none(),
+            "run {number}"
+        );
+    }
+}
+
+#[test]
+fn a_run_that_outlasts_its_due_time_or_starts_early_satisfies_that_due_time() {
+    let draft = HeartbeatDraft {
+        max_run: Some(hours(2)),
+        ..cron("@hourly", "UTC")
+    };
+    let begin = at("2026-11-01T00:00:00Z");
+    // The minutes of the start and the result, and the hour of the next expected run.
+    for (start, end, next) in [(30, 57, 2), (57, 58, 2), (60, 125, 3), (60, 178, 3)] {
+        let mut world = World::begin(&draft, begin);
+        world.success();
+        for (minute, signal) in [(start, Signal::Start), (end, Signal::Success)] {
+            world.advance_to(begin + mins(minute));
+            world.send(signal);
+        }
+        let due = world.state.status_summary().due;
+        assert_eq!(due, Some(begin + hours(next)), "{start} {end}");
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 4, max_shrink_iters: 50, ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_skipped_run_alerts_however_long_the_previous_one_took(
+        runs in prop::collection::vec(prop::option::weighted(0.7, 1..600_u64), 50),
+    ) {
+        for (period, expression) in [(hours(1), "@hourly"), (hours(24), "@daily")] {
+            for max_run in [None, Some(period)] {
+                simulate_long_runs(&HeartbeatDraft { max_run, ..cron(expression, "UTC") }, period, &runs);
+            }
+        }
+    }
 
     #[test]
     fn a_job_alerts_exactly_when_its_own_record_shows_a_failure(
