@@ -100,7 +100,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
     summary += &describe_open_incidents(state);
     if has_outdated_incidents {
         summary += "The backup is over ten minutes old, so unacknowledged incidents also alert\n\
-                    again by themselves, at their next failed check or failure ping.\n";
+                    again by themselves, at their next failed check, failed run or missed run.\n";
     }
     summary += &describe_mutes(state);
     let epoch = Epoch::new(now, random::bytes());

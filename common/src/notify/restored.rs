@@ -27,7 +27,7 @@ pub fn must_repeat(incident: &Incident, created_at: Time, now: Time) -> bool {
         && matches!(&incident.subject, Subject::Monitor(it) if !it.is_incoming())
 }
 
-/// Call this when a check or run has failed. Unless it returns `None`, it has cleared `is_restored`, and the incident
+/// Call this when a check or run has failed or was missed. Unless it returns `None`, it has cleared `is_restored`, and the incident
 /// must be committed with the entries. While all recipients are held, the repetition stays pending.
 pub fn repeat(
     incident: &mut Incident,

@@ -190,6 +190,17 @@ impl HeartbeatState {
         }
     }
 
+    /// When the alert of an incident from an old backup is [repeated](crate::notify::restored), unless the job
+    /// succeeds first: after the grace period of the first run that is due after `since`.
+    #[must_use]
+    pub fn restored_deadline(&self, since: Time) -> Option<Time> {
+        let spec = &self.heartbeat.spec;
+        self.incident()
+            .filter(|it| it.scheduled.is_restored && self.is_failing())?;
+        let is_running = self.durable.runs.iter().any(|run| run.started >= since);
+        Some(spec.first_deadline(since)? + spec.max_run.filter(|_| is_running).unwrap_or_default())
+    }
+
     /// The time after which a tick has an effect.
     pub(super) fn next_due(&self) -> Time {
         let flapping = self

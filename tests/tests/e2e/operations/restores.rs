@@ -94,7 +94,7 @@ fn the_incidents_that_do_not_alert_again_are_listed_and_can_be_made_to_alert() {
 
 #[test]
 fn an_unacknowledged_incident_from_an_old_backup_alerts_once_at_its_next_failure() {
-    const NAMES: [&str; 4] = ["shop", "nightly", "known", "idle"];
+    const NAMES: [&str; 5] = ["shop", "nightly", "silent", "known", "idle"];
     let mut fixture = Fixture::start_with(|options, _| {
         let options = options.embedded().fault("none");
         options.env("VIGILMON_FAULT_CLOCK_BEHIND", "32400")
@@ -110,6 +110,10 @@ fn an_unacknowledged_incident_from_an_old_backup_alerts_once_at_its_next_failure
     target.behave(Behaviour::status(503));
     fail(&nightly);
     fail(&idle);
+    ok(
+        &cli,
+        "heartbeat add silent --every 2s --alarm-before-first-ping",
+    );
     let [.., known, _] = NAMES.map(|it| fixture.wait_for("incident.opened", it));
     ok(&cli, &format!("incident ack {}", known.incident()));
     // The backup must not contain the openings as pending notifications.
@@ -129,11 +133,12 @@ fn an_unacknowledged_incident_from_an_old_backup_alerts_once_at_its_next_failure
     for _ in 0..2 {
         fixture.up.start_again(&Options::new().embedded());
         fail(&nightly);
-        wait::until_true("both page again", WAIT_TIMEOUT, || {
-            pages(&fixture)[..2] == [2, 2]
+        wait::until_true("three page again", WAIT_TIMEOUT, || {
+            pages(&fixture)[..3] == [2, 2, 2]
         });
-        fixture.wait_for_checks(3);
-        assert_eq!(pages(&fixture), [2, 2, 1, 1]);
+        // Longer than the interval and the grace period of `silent`.
+        fixture.wait_for_checks(6);
+        assert_eq!(pages(&fixture), [2, 2, 2, 1, 1]);
     }
     assert!(
         stderr.contains("unacknowledged incidents also alert"),

@@ -48,9 +48,17 @@ pub(super) struct HeartbeatEntry {
     pub(super) dirty: bool,
     /// Whether the status cache lacks its latest pings.
     stale: bool,
+    /// For an incident from an old backup, the time since which the job can show that it has recovered.
+    awaited_since: Time,
 }
 
 impl HeartbeatEntry {
+    /// The heartbeat's own deadline, or the one at which a restored incident repeats its alert.
+    pub(super) fn next_wake(&self) -> Option<Time> {
+        let restored = self.state.restored_deadline(self.awaited_since);
+        self.state.next_wake().into_iter().chain(restored).min()
+    }
+
     pub(super) fn project(&self) -> ProjectId {
         self.state.heartbeat().project
     }
@@ -141,10 +149,11 @@ impl Owner {
             state,
             dirty: false,
             stale: false,
+            awaited_since: now,
         };
         let project = self.context.projects.get(heartbeat.project);
         project.heartbeat_statuses.put([(id, entry.summary)]);
-        self.deadlines.set(id, entry.state.next_wake());
+        self.deadlines.set(id, entry.next_wake());
         self.heartbeats.insert(id, entry);
     }
 
@@ -377,6 +386,14 @@ impl Owner {
             entry.state.is_failing(),
         );
         let is_failure = matches!(input, Input::Ping(ping) if ping.signal.is_failure());
+        // The clock may have been set back.
+        entry.awaited_since = entry.awaited_since.min(now);
+        let is_missed = matches!(input, Input::Tick)
+            && (entry.state.restored_deadline(entry.awaited_since)).is_some_and(|at| now > at);
+        if is_missed {
+            // If all recipients are held, the next missed run tries again.
+            entry.awaited_since = now;
+        }
         let result = entry.state.on(input, now, &mut self.effects);
         // A flapping job fails and recovers without a transition.
         if before.is_some() && entry.state.is_failing() != was_failing {
@@ -411,8 +428,8 @@ impl Owner {
                 }
             }
         }
-        // Only a ping shows that the job has not recovered since a backup.
-        if is_failure && was_failing {
+        // Only a new failure or miss shows that the job has not recovered since a backup.
+        if is_missed || (is_failure && was_failing) {
             let (open, notify) = (entry.state.incident(), &entry.state.heartbeat().spec.notify);
             if let Some(committed) = out.repeat_restored(&self.context, open, notify, now) {
                 entry.state.merge_committed(committed);
@@ -428,7 +445,7 @@ impl Owner {
                 self.stale.push(id);
             }
         }
-        self.deadlines.set(id, entry.state.next_wake());
+        self.deadlines.set(id, entry.next_wake());
         result
     }
 
