@@ -281,6 +281,8 @@ impl UptimeLog {
                 let last = self.last.filter(|last| *last <= now).unwrap_or(now);
                 // An outage counts from its first failure, also if it was confirmed much later.
                 let outages = history.into_iter().flat_map(|it| it.outages.iter());
+                // One that ended before the last mark belongs to a brief resumption between two marks.
+                let outages = outages.filter(|(.., to)| to.is_none_or(|to| to >= last));
                 let mut starts = outages.map(|(from, ..)| from);
                 let start = starts.find(|from| (since..last).contains(from));
                 (since, Some(start.unwrap_or(last.max(since))))

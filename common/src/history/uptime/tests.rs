@@ -206,6 +206,23 @@ fn a_new_monitor_has_no_uptime_in_the_millisecond_of_its_first_status() {
 }
 
 #[test]
+fn only_an_outage_that_reaches_the_last_mark_ends_an_unevaluated_period_early() {
+    for (outage_end, expected) in [(Some(105), 600), (Some(620), 100), (None, 100)] {
+        let paused = HashMap::from([(ID, Evaluable::NotSince(at(0)))]);
+        let mut log = UptimeLog::default();
+        for second in [10, 600] {
+            log.marked(&log.marks(&paused, at(second)), &paused, at(second));
+        }
+        let mut outage = incident(Scope::Global, 1, at(100), at(103));
+        outage.add(TransitionKind::Opened, Default::default(), None, at(103));
+        outage.ended_at = outage_end.map(at);
+        log.incident(&outage);
+        let mark = log.change(ID, Evaluable::Yes, at(630)).unwrap();
+        assert_eq!(mark.to, Some(at(expected)), "{outage_end:?}");
+    }
+}
+
+#[test]
 fn paused_monitors_are_marked_only_once() {
     let id = |n: u16| {
         let mut bytes = [0; 16];
@@ -286,6 +303,8 @@ struct World {
     down: Vec<(u64, Option<u64>)>,
     /// When each of `down` was detected.
     detected: Vec<u64>,
+    /// When the end of each was detected.
+    end_detected: Vec<u64>,
     /// No event is backdated to before this second.
     settled: u64,
 }
@@ -376,6 +395,7 @@ impl World {
                     Scope::Global => {
                         open.scope = Scope::Regional;
                         self.down.last_mut().unwrap().1 = Some(since);
+                        self.end_detected.push(self.now);
                         TransitionKind::Narrowed
                     }
                     Scope::Regional | Scope::System => {
@@ -398,6 +418,7 @@ impl World {
                 let closed = *closed.unwrap();
                 if closed.scope == Scope::Global {
                     self.down.last_mut().unwrap().1 = Some(ended);
+                    self.end_detected.push(self.now);
                 }
                 self.settled = ended;
                 self.log.incident(&closed);
@@ -478,10 +499,14 @@ impl World {
         let next = next.unwrap_or((self.now, self.starts));
         // After a restart, the time of the previous mark is unknown.
         let marked = from..if next.1 == last.1 { last.0 } else { next.0 };
-        // An outage that is known by then ends the period at its first failure.
-        let mut outages = self.down.iter().zip(&self.detected);
-        let outage = outages.find(|((began, _), at)| marked.contains(began) && **at <= next.0);
-        from..outage.map_or(marked.end, |((began, _), _)| *began)
+        // An outage that is known by then ends the period at its first failure, unless it is known to be over.
+        let mut outages = self.down.iter().enumerate();
+        let outage = outages.find(|&(index, &(began, ended))| {
+            let is_over =
+                ended.is_some_and(|it| it < marked.end && self.end_detected[index] <= next.0);
+            marked.contains(&began) && self.detected[index] <= next.0 && !is_over
+        });
+        from..outage.map_or(marked.end, |(_, (began, _))| *began)
     }
 
     fn is_down(&self, second: u64) -> bool {
