@@ -1,8 +1,9 @@
 //! The `smtp_failing` system incident. Only the operator can repair the SMTP server that the channels of
 //! other projects use.
 //!
-//! Only the setup of an email counts, which ends before its recipients and text are sent. A tenant can
-//! therefore neither cause the incident nor appear in it.
+//! Only failures that affect every email count: those of the setup, and later rejections of the sender. Other
+//! rejections count neither way. A tenant's server can imitate a rejection of the sender, but any accepted
+//! email cancels that, and only the replies of the setup are quoted.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use crate::storage::disk::Level;
 /// A shorter failure may be a restart of the server.
 const FAILING_AFTER: Duration = Duration::from_secs(60);
 
-/// The failures since the last successful setup.
+/// The failures since the last accepted email.
 #[derive(Debug, Default)]
 pub struct SmtpFailures {
     /// The monotonic time of the first.
@@ -24,14 +25,14 @@ pub struct SmtpFailures {
 }
 
 impl SmtpFailures {
-    /// Records the setup of a project's email. Returns the incident's stage if it has changed.
+    /// Records the result of a project's email. Returns the incident's stage if it has changed.
     pub fn record(
         &mut self,
         project: ProjectId,
-        setup: Result<(), String>,
+        result: Result<(), String>,
         now: Duration,
     ) -> Option<ThresholdStatus> {
-        let level = match setup {
+        let level = match result {
             Ok(()) => {
                 self.since = None;
                 Level::Sufficient

@@ -71,7 +71,7 @@ pub async fn send_test_email(
         };
         rejected(format!("the test email was not sent: {cause}"), hint)
     })?;
-    ctx.record_smtp_setup(ProjectId::DEFAULT, Ok(())).await;
+    ctx.record_smtp_result(ProjectId::DEFAULT, Ok(())).await;
     Ok(v1::SendTestEmailResponse {})
 }
 

@@ -153,8 +153,8 @@ impl Channels for Handle {
         let _ = self.fleet.send(command).await;
     }
 
-    async fn smtp_setup(&self, channel: &Channel, result: Result<(), String>) {
-        self.record_smtp_setup(channel.project, result).await;
+    async fn smtp_result(&self, channel: &Channel, result: Result<(), String>) {
+        self.record_smtp_result(channel.project, result).await;
     }
 
     async fn reconfigured(&self, id: ChannelId) {

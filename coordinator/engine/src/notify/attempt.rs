@@ -113,13 +113,19 @@ impl Senders {
         })
     }
 
-    /// Receives the results of later SMTP setups, if the channel sends email.
-    pub(super) fn smtp_setups(
+    /// Receives the results of later SMTP transactions, if the channel sends email.
+    pub(super) fn smtp_results(
         &self,
         channel: &Channel,
     ) -> Option<watch::Receiver<Result<(), String>>> {
         let is_email = matches!(channel.kind, ChannelKind::Email { .. });
-        Some(self.mailer.as_ref().filter(|_| is_email)?.sessions.setups())
+        Some(
+            self.mailer
+                .as_ref()
+                .filter(|_| is_email)?
+                .sessions
+                .results(),
+        )
     }
 
     /// Sends the message of an attempt.

@@ -96,8 +96,8 @@ pub trait Channels: Send + Sync {
     /// Reports a channel's error, or its recovery with `None`. May be called twice.
     async fn failing(&self, id: ChannelId, how: Option<String>);
 
-    /// Reports whether the SMTP server accepted the connection and the sender of a channel's email.
-    async fn smtp_setup(&self, _channel: &Channel, _result: Result<(), String>) {}
+    /// Reports that the SMTP server accepted a channel's email, or failed in a way that affects all emails.
+    async fn smtp_result(&self, _channel: &Channel, _result: Result<(), String>) {}
 
     /// A notification was skipped or given up, so its incident must not hold those of dependents on
     /// that channel. May be called twice.
@@ -554,12 +554,12 @@ async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
                     .flatten(),
             };
             let (channels, senders) = (&*shared.channels, shared.senders.load_full());
-            let setups = senders.smtp_setups(&channel);
+            let results = senders.smtp_results(&channel);
             let mut attempted =
                 within_email_limit(channels, &senders, &channel, &attempt, at).await;
-            if let Some(setups) = setups.filter(|it| it.has_changed().unwrap_or(false)) {
-                let result = setups.borrow().clone();
-                channels.smtp_setup(&channel, result).await;
+            if let Some(results) = results.filter(|it| it.has_changed().unwrap_or(false)) {
+                let result = results.borrow().clone();
+                channels.smtp_result(&channel, result).await;
             }
             if is_digest {
                 attempted.detail = format!(

@@ -71,14 +71,16 @@ pub struct Sessions {
     permits: Semaphore,
     waiting: AtomicUsize,
     free: Mutex<VecDeque<AsyncSmtpConnection>>,
-    /// The result of the latest setup: connecting, logging in and `MAIL FROM`.
-    setups: watch::Sender<Result<(), String>>,
+    /// The latest accepted email, or failure that affects all emails.
+    results: watch::Sender<Result<(), String>>,
 }
 
 pub struct Session<'a> {
     connection: AsyncSmtpConnection,
     /// Set after an error. A late reply could otherwise be attributed to the next command.
     is_broken: bool,
+    /// Whether a reply after `MAIL FROM` has rejected the sender in this transaction.
+    is_sender_rejected: bool,
     /// What errors must not quote from a reply.
     secrets: SentSecrets,
     pool: &'a Sessions,
@@ -117,18 +119,18 @@ impl Sessions {
             permits: Semaphore::new(SESSIONS_MAX),
             waiting: AtomicUsize::new(0),
             free: Mutex::default(),
-            setups: watch::Sender::new(Ok(())),
+            results: watch::Sender::new(Ok(())),
         })
     }
 
-    /// Receives the results of later setups, which depend on neither the recipients nor the text.
-    pub(crate) fn setups(&self) -> watch::Receiver<Result<(), String>> {
-        self.setups.subscribe()
+    /// Receives each later accepted email, and each failure that does not depend on its recipients or text.
+    pub(crate) fn results(&self) -> watch::Receiver<Result<(), String>> {
+        self.results.subscribe()
     }
 
     fn setup_failed(&self, error: &StepError, secrets: &SentSecrets) -> Failure {
         let failure = error.failure(Stage::Setup, secrets);
-        self.setups
+        self.results
             .send_modify(|it| *it = Err(failure.text.clone()));
         failure
     }
@@ -177,6 +179,7 @@ impl Sessions {
         Ok(Session {
             connection,
             is_broken: false,
+            is_sender_rejected: false,
             secrets,
             pool: self,
             _permit: permit,
@@ -339,8 +342,22 @@ impl Session<'_> {
             self.is_broken = true;
             return Err(self.pool.setup_failed(&error, &self.secrets));
         }
-        self.pool.setups.send_modify(|it| *it = Ok(()));
-        self.complete(to, text).await
+        self.is_sender_rejected = false;
+        let replies = self.complete(to, text).await;
+        if replies.as_ref().is_ok_and(|it| it.accepted.is_some()) {
+            self.pool.results.send_modify(|it| *it = Ok(()));
+        } else if self.is_sender_rejected {
+            // The reply can contain the address of a tenant.
+            let error = "the sender was rejected, or its sending limit was reached".to_owned();
+            self.pool.results.send_modify(|it| *it = Err(error));
+        }
+        replies
+    }
+
+    /// The failure of a step after `MAIL FROM`.
+    fn rejection(&mut self, error: &StepError, stage: Stage) -> Failure {
+        self.is_sender_rejected |= error.cause(stage) == Cause::Sender;
+        error.failure(stage, &self.secrets)
     }
 
     /// Completes the transaction that [`Self::begin`] started.
@@ -349,7 +366,7 @@ impl Session<'_> {
             Ok(rejected) => rejected,
             Err(error) => {
                 self.is_broken = true;
-                return Err(error.failure(Stage::Recipient, &self.secrets));
+                return Err(self.rejection(&error, Stage::Recipient));
             }
         };
         if rejected.len() == to.len() {
@@ -365,14 +382,11 @@ impl Session<'_> {
             }),
             Err(error) => {
                 self.is_broken = true;
-                if rejected.is_empty() {
-                    return Err(error.failure(Stage::Data, &self.secrets));
+                let failure = self.rejection(&error, Stage::Data);
+                match rejected.is_empty() {
+                    true => Err(failure),
+                    false => Ok(Replies::all_failed(rejected, to.len(), &failure)),
                 }
-                Ok(Replies::all_failed(
-                    rejected,
-                    to.len(),
-                    &error.failure(Stage::Data, &self.secrets),
-                ))
             }
         }
     }
@@ -397,9 +411,7 @@ impl Session<'_> {
                 match self.add_recipient(recipient).await {
                     Ok(()) => {}
                     Err(error) if error.ends_session() => return Err(error),
-                    Err(error) => {
-                        rejected.push((index, error.failure(Stage::Recipient, &self.secrets)))
-                    }
+                    Err(error) => rejected.push((index, self.rejection(&error, Stage::Recipient))),
                 }
             }
             Ok(rejected)

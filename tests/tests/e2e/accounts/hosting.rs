@@ -277,6 +277,24 @@ fn the_footer_is_on_the_dashboard_and_the_account_pages_only() {
 
 #[test]
 fn a_failing_smtp_server_pages_the_operator() {
+    assert_smtp_failure_pages(
+        ("AUTH", "454 4.7.0 directory unavailable"),
+        "directory unavailable",
+    );
+}
+
+#[test]
+fn a_sender_that_is_rejected_with_the_recipient_or_the_message_pages_the_operator() {
+    let at_recipient =
+        format!("553 5.7.1 <alerts@example.org>: Sender address rejected for {OWNER}");
+    let at_message = "550 5.4.5 Daily user sending limit exceeded";
+    std::thread::scope(|scope| {
+        scope.spawn(|| assert_smtp_failure_pages((OWNER, &at_recipient), "sender was rejected"));
+        assert_smtp_failure_pages(("DATA", at_message), "sender was rejected");
+    });
+}
+
+fn assert_smtp_failure_pages(rejection: (&str, &str), expected: &str) {
     let login = Some(("user", "password"));
     let (mail, receiver) = (
         MailServer::start_with(Protection::None, login),
@@ -287,7 +305,7 @@ fn a_failing_smtp_server_pages_the_operator() {
     let acme = tenant(&up, "acme", "--trusted");
     add_webhook(&up.cli(), &receiver, "operator");
     ok(&acme, &format!("channel add email --email {OWNER}"));
-    mail.refuse(&[("AUTH", "454 4.7.0 directory unavailable")]);
+    mail.refuse(&[rejection]);
     assert_eq!(
         post(&format!("{}/fail", add_heartbeat(&acme, "job")), ""),
         200
@@ -295,10 +313,7 @@ fn a_failing_smtp_server_pages_the_operator() {
     let page = receiver.wait_for("operator", "a page", Duration::from_secs(200), |_| true);
     assert_eq!(page.body["data"]["reason"]["code"], "smtp_failing");
     let text = page.body.to_string();
-    assert!(
-        text.contains("directory unavailable") && !text.contains("acme"),
-        "{text}"
-    );
+    assert!(text.contains(expected) && !text.contains("acme"), "{text}");
 
     mail.refuse(&[]);
     ok(&up.cli(), "settings test-email ops@example.org");

@@ -156,7 +156,7 @@ impl Operator {
     delegate! {
         pub(in crate::api) async fn agent_issues() -> Result<Vec<(MonitorId, AgentIssue)>, CommandError>;
         pub(in crate::api) async fn checkpoint_heartbeats() -> Result<Time, CommandError>;
-        pub(in crate::api) async fn record_smtp_setup(project: ProjectId, result: Result<(), String>);
+        pub(in crate::api) async fn record_smtp_result(project: ProjectId, result: Result<(), String>);
         pub(in crate::api) async fn checkpoint_uptime() -> Result<(), CommandError>;
     }
 }

@@ -6,9 +6,9 @@ use vigilmon_common::id::ProjectId;
 use crate::engine::Handle;
 
 impl Handle {
-    /// Records the setup of a project's email. It does not wait for the commit, so that the fleet owner
+    /// Records the result of a project's email. It does not wait for the commit, so that the fleet owner
     /// cannot delay deliveries.
-    pub async fn record_smtp_setup(&self, project: ProjectId, result: Result<(), String>) {
+    pub async fn record_smtp_result(&self, project: ProjectId, result: Result<(), String>) {
         // The lock is held while sending, so that the stages arrive in order.
         let mut failures = self.context.smtp_failures.lock().await;
         let Some(stage) = failures.record(project, result, self.context.clock.monotonic()) else {
