@@ -18,6 +18,7 @@ use vigilmon_api::web_sessions;
 use vigilmon_api::web_sessions::{Permissions, WebSessions};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::name::Region;
+use vigilmon_common::redact::Secret;
 pub use vigilmon_engine::demo::UNAFFECTED_MONITORS;
 pub use vigilmon_engine::demo::job::DemoJob;
 pub use vigilmon_engine::engine::{Actor, CommandError, Handle};
@@ -278,14 +279,36 @@ impl App {
         let _ = settings.wait_for(|it| it.addresses != *known).await;
     }
 
-    /// Waits for a leadership term whose built-in regions differ from `known`, and returns its engine.
-    pub async fn regions_changed(&self, known: &[Region]) -> Handle {
+    /// Calls `action` with the engine of the current leadership term, and of each later one. Never returns.
+    pub async fn for_each_term(&self, action: impl AsyncFn(Handle)) -> ! {
         let mut leading = self.coordinator.process.leading.subscribe();
         loop {
             let engine = leading.borrow_and_update().clone().map(|it| it.engine);
-            if let Some(engine) = engine.filter(|it| it.built_in_regions() != known) {
+            if let Some(engine) = engine {
+                action(engine).await;
+            }
+            // The process holds the sender, so this cannot fail.
+            let _ = leading.changed().await;
+        }
+    }
+
+    /// Waits for a leadership term whose built-in regions differ from `known`, or for a later one that does not
+    /// accept all of their `tokens`. Returns its engine.
+    pub async fn regions_changed(&self, known: &[Region], tokens: &[Secret]) -> Handle {
+        let mut leading = self.coordinator.process.leading.subscribe();
+        // A revocation during the current term stays in effect.
+        let mut required: &[Secret] = &[];
+        loop {
+            let engine = leading.borrow_and_update().clone().map(|it| it.engine);
+            if let Some(engine) = engine
+                && (engine.built_in_regions() != known
+                    || required
+                        .iter()
+                        .any(|it| engine.agent_token(it.expose()).is_none()))
+            {
                 return engine;
             }
+            required = tokens;
             // The process holds the sender, so this cannot fail.
             let _ = leading.changed().await;
         }

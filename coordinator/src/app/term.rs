@@ -168,7 +168,12 @@ impl Term {
         }
         let stored = agents_file::built_in_regions(state.agent_tokens.values(), clock.now());
         let is_shared = options.store.is_some();
-        agents_file::default_regions(&local.previous_regions, stored, is_shared, local.demo)
+        let mut previous = local.previous_regions.clone();
+        if is_shared && !state.regions.is_empty() {
+            // Another leader may have removed some.
+            previous.retain(|it| state.regions.contains_key(it));
+        }
+        agents_file::default_regions(&previous, stored, is_shared, local.demo)
     }
 
     /// Starts serving requests as the leader.

@@ -4,6 +4,7 @@
 //! as in a distributed deployment.
 
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 
 use clap::Args;
 use tokio_util::sync::CancellationToken;
@@ -13,7 +14,7 @@ use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::fleet::configuration_rejected;
 use vigilmon_common::monitor::HostPort;
 use vigilmon_common::problem::Problems;
-use vigilmon_coordinator::app::{Coordinator, UpOptions};
+use vigilmon_coordinator::app::{Coordinator, Handle, UpOptions};
 use vigilmon_coordinator::options::{DaemonFlags, Flags, Options, StorageFlags};
 use vigilmon_coordinator::{agents_file, health};
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
@@ -243,13 +244,11 @@ async fn serve(
     };
     let failure = rejection.take_if(|_| was_empty);
     if failure.is_none() {
-        let stage = configuration_rejected::after_start(rejection.is_some());
-        if let Err(error) = app.engine.set_stage(stage).await {
-            output::error(
-                &format!("cannot update the incident about the files: {error}"),
-                "",
-            );
-        }
+        let is_rejected = rejection.is_some();
+        report_files(&app.engine, is_rejected).await;
+        // A later term never reopens the incident, because another node may have applied corrected files.
+        let mut resolving =
+            pin!(app.for_each_term(async |engine| report_files(&engine, false).await));
         let setup = setup::offer(&app, setup_code.as_deref());
         let ended = async || {
             tokio::select! {
@@ -274,6 +273,7 @@ async fn serve(
             let change = tokio::select! {
                 () = ended() => break,
                 change = agents.next_change(&app) => change,
+                never = &mut resolving, if !is_rejected => never,
             };
             agents = agents.replace(change, &app, &settings).await?;
         }
@@ -283,6 +283,17 @@ async fn serve(
     app.shut_down().await?;
     anyhow::ensure!(!failed, "an agent failed");
     Ok(failure)
+}
+
+/// Opens or resolves the incident about rejected files.
+async fn report_files(engine: &Handle, is_rejected: bool) {
+    let stage = configuration_rejected::after_start(is_rejected);
+    if let Err(error) = engine.set_stage(stage).await {
+        output::error(
+            &format!("cannot update the incident about the files: {error}"),
+            "",
+        );
+    }
 }
 
 /// The default policy. If the servers listen only on loopback, checks and notifications may reach

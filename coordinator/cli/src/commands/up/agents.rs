@@ -44,7 +44,7 @@ pub(super) struct Agents {
 /// Why the agents must be replaced.
 pub(super) enum Change {
     Addresses,
-    /// The engine of a later leadership term has other regions.
+    /// The engine of a later leadership term has other regions, or rejects a token.
     Regions(Box<Handle>),
 }
 
@@ -64,7 +64,7 @@ impl Agents {
     pub(super) async fn next_change(&self, app: &App) -> Change {
         tokio::select! {
             () = app.addresses_changed(&self.addresses) => Change::Addresses,
-            engine = app.regions_changed(&self.regions) => Change::Regions(Box::new(engine)),
+            engine = app.regions_changed(&self.regions, &self.tokens) => Change::Regions(Box::new(engine)),
         }
     }
 

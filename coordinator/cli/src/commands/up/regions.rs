@@ -36,10 +36,10 @@ pub(super) async fn tokens(
             .await?;
         tokens.insert(region.as_str().to_owned(), created.1);
     }
-    for (id, token) in &saved {
+    for id in saved.keys() {
         if let Ok(region) = Region::parse(id)
             && !regions.contains(&region)
-            && retire(engine, &region, token).await?
+            && retire(engine, &region).await?
         {
             tokens.remove(region.as_str());
         }
@@ -53,10 +53,10 @@ pub(super) async fn tokens(
 
 /// Removes a region that no longer runs, because new monitors would wait for its vote. Returns false if
 /// it is still in use.
-async fn retire(engine: &Handle, region: &Region, token: &str) -> Result<bool, CommandError> {
-    let token = engine.agent_token(token).filter(|it| it.region == *region);
+async fn retire(engine: &Handle, region: &Region) -> Result<bool, CommandError> {
+    // In a cluster, each node that has led has a token of its own.
     match engine
-        .retire_region(Actor::coordinator(), region.clone(), token.map(|it| it.id))
+        .retire_region(Actor::coordinator(), region.clone(), BUILT_IN_LABEL)
         .await
     {
         Ok(()) => output::note(&format!(

@@ -116,7 +116,7 @@ impl ProjectFleet<'_> {
     ) -> Result<(), Failure> {
         self.known_region(region)?;
         let now = self.context.clock.now();
-        self.check_region_unused(region, None, now)?;
+        self.check_region_unused(region, &[], now)?;
         let object = format!("region {region}");
         let changes = vec![
             Change::RemoveRegion(region.clone()),
@@ -132,10 +132,16 @@ impl ProjectFleet<'_> {
         &mut self,
         by: &Actor,
         region: &Region,
-        token: Option<TokenId>,
+        label: &str,
     ) -> Result<(), Failure> {
-        self.check_region_unused(region, token, self.context.clock.now())?;
-        if let Some(token) = token {
+        let tokens: Vec<TokenId> = {
+            let directory = self.directory.read();
+            let tokens = directory.agent_tokens().into_iter();
+            let labeled = tokens.filter(|it| it.region == *region && it.label == label);
+            labeled.map(|it| it.id).collect()
+        };
+        self.check_region_unused(region, &tokens, self.context.clock.now())?;
+        for token in tokens {
             self.revoke_agent_token(by, &token.to_string()).await?;
         }
         self.remove_region(by, region).await
@@ -199,11 +205,11 @@ impl ProjectFleet<'_> {
         })
     }
 
-    /// Fails with a list of everything that uses the region, apart from the token `except` and its agents.
+    /// Fails with a list of everything that uses the region, apart from the tokens in `except` and their agents.
     fn check_region_unused(
         &self,
         region: &Region,
-        except: Option<TokenId>,
+        except: &[TokenId],
         now: Time,
     ) -> Result<(), CommandError> {
         let elsewhere = self.use_by_other_projects(region);
@@ -214,11 +220,11 @@ impl ProjectFleet<'_> {
         let monitors: Vec<String> = monitors.map(|m| m.spec.name.to_string()).collect();
         let agents = directory.agents().values();
         let agents = agents.filter(|a| a.record.region == *region && a.record.revoked_at.is_none());
-        let agents = agents.filter(|a| Some(a.record.token) != except);
+        let agents = agents.filter(|a| !except.contains(&a.record.token));
         let agents: Vec<String> = agents.map(|a| a.record.name.to_string()).collect();
         let tokens = directory.agent_tokens().into_iter();
         let tokens =
-            tokens.filter(|t| t.region == *region && t.is_valid(now) && Some(t.id) != except);
+            tokens.filter(|t| t.region == *region && t.is_valid(now) && !except.contains(&t.id));
         let tokens: Vec<String> = tokens.map(|t| t.id.to_string()).collect();
         let users = [
             (

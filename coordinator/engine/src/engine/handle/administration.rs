@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use vigilmon_common::id::TokenId;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_store::{AgentTokenRecord, ApiTokenRecord, RegionRecord};
 
@@ -65,12 +64,12 @@ fleet_commands! {
     /// The region does not exist or is in use.
     pub fn remove_region(by: Actor, region: Region) -> () = remove_region(&by, &region);
 
-    /// Revokes a region's only agent token, and removes the region.
+    /// Revokes a region's agent tokens that have this label, and removes the region.
     ///
     /// # Errors
     /// There is no such region, or something else uses it. Nothing is changed then.
-    pub fn retire_region(by: Actor, region: Region, token: Option<TokenId>) -> ()
-        = retire_region(&by, &region, token);
+    pub fn retire_region(by: Actor, region: Region, label: &'static str) -> ()
+        = retire_region(&by, &region, label);
 
     /// Revokes an agent, which closes its session, discards its votes and prevents reconnection.
     ///

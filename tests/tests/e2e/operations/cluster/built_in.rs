@@ -61,6 +61,21 @@ fn assert_pages_once(receiver: &Receiver, site: &Target, name: &str, region: &st
     assert_eq!(kinds, ["incident.opened"]);
 }
 
+#[track_caller]
+fn wait_until_leading(up: &mut Up) {
+    wait::until_true("the node leads", 2 * WAIT_TIMEOUT, || {
+        up.process().log().contains("Vigilmon is ready")
+    });
+}
+
+/// Waits for an event of the `configuration_rejected` incident.
+#[track_caller]
+fn wait_for_report(receiver: &Receiver, kind: &str) {
+    receiver.wait_for(HOOK, kind, 2 * WAIT_TIMEOUT, |it| {
+        it.kind() == kind && it.body["data"]["reason"]["code"] == "configuration_rejected"
+    });
+}
+
 fn regions(cli: &Cli) -> Vec<serde_json::Value> {
     let rows = cli.rows(&["region", "list"]);
     Vec::from_iter(rows.iter().map(|it| it["region"].clone()))
@@ -95,9 +110,7 @@ fn a_former_leader_checks_a_region_that_was_added_while_it_was_a_standby() {
     let receiver = add_hook(&first.cli());
     let mut second = Up::start(&installation.options(&["--regions", "attic,cellar"]));
     first.process().signal(Signal::STOP);
-    wait::until_true("the second leads", 2 * WAIT_TIMEOUT, || {
-        second.process().log().contains("Vigilmon is ready")
-    });
+    wait_until_leading(&mut second);
     first.process().signal(Signal::CONT);
     let site = add_site(&second.cli(), "site", "cellar");
     wait::until_true("the first is a standby", WAIT_TIMEOUT, || {
@@ -109,6 +122,70 @@ fn a_former_leader_checks_a_region_that_was_added_while_it_was_a_standby() {
 }
 
 #[test]
+fn a_region_that_several_nodes_ran_is_removed_and_stays_removed() {
+    let installation = Installation::new();
+    let mut first = Up::start(&installation.options(&["--regions", "attic,cellar,garage"]));
+    let receiver = add_hook(&first.cli());
+    ok(&first.cli(), "agent token add --region garage");
+    let mut second = Up::start(&installation.options(&["--regions", "attic,cellar,garage"]));
+    first.stop();
+    wait_until_leading(&mut second);
+    second.stop();
+
+    first.start_again(&installation.options(&["--regions", "attic"]));
+    assert_eq!(regions(&first.cli()), ["attic", "garage"]);
+    first.stop();
+    second.start_again(&installation.options(&[]));
+    assert_eq!(regions(&second.cli()), ["attic", "garage"]);
+    let site = add_site(&second.cli(), "site", "attic");
+    assert_pages_once(&receiver, &site, "site", "attic");
+}
+
+#[test]
+fn a_former_leader_checks_its_region_that_was_removed_while_it_was_a_standby() {
+    let installation = Installation::new();
+    let both = installation.options(&["--regions", "attic,cellar"]);
+    let mut first = Up::start(&both);
+    let receiver = add_hook(&first.cli());
+    let mut second = Up::start(&both);
+    first.stop();
+    wait_until_leading(&mut second);
+    second.process().signal(Signal::STOP);
+    first.start_again(&installation.options(&["--regions", "attic"]));
+    wait::until_true("the region is removed", 2 * WAIT_TIMEOUT, || {
+        first.process().log().contains("removed the unused region")
+    });
+    assert_eq!(regions(&first.cli()), ["attic"]);
+    second.process().signal(Signal::CONT);
+
+    first.stop();
+    wait::until_true("the region is back", 2 * WAIT_TIMEOUT, || {
+        regions(&second.cli()) == ["attic", "cellar"]
+    });
+    let site = add_site(&second.cli(), "site", "cellar");
+    assert_pages_once(&receiver, &site, "site", "cellar");
+}
+
+#[test]
+fn a_process_without_errors_resolves_the_report_when_it_leads_again() {
+    let installation = Installation::new();
+    let file = installation.directory.path().join("jobs.yaml");
+    let mut first = Up::start(&installation.options(&[]));
+    let receiver = add_hook(&first.cli());
+    let _site = add_site(&first.cli(), "site", "local");
+    let mut second = Up::start(&installation.options(&[]));
+    first.process().signal(Signal::STOP);
+    wait_until_leading(&mut second);
+    second.stop();
+    second.start_again(&installation.options(&["-f", file.to_str().unwrap()]));
+    wait_for_report(&receiver, "system.opened");
+
+    first.process().signal(Signal::CONT);
+    second.stop();
+    wait_for_report(&receiver, "system.resolved");
+}
+
+#[test]
 fn a_standby_exits_with_a_rejected_file_and_resolves_the_report_with_a_valid_one() {
     let installation = Installation::new();
     let file = installation.directory.path().join("jobs.yaml");
@@ -117,12 +194,7 @@ fn a_standby_exits_with_a_rejected_file_and_resolves_the_report_with_a_valid_one
     let receiver = add_hook(&first.cli());
     let site = add_site(&first.cli(), "site", "local");
     first.start_again(&with_file);
-    let wait_for = |kind: &str| {
-        receiver.wait_for(HOOK, kind, WAIT_TIMEOUT, |it| {
-            it.kind() == kind && it.body["data"]["reason"]["code"] == "configuration_rejected"
-        })
-    };
-    wait_for("system.opened");
+    wait_for_report(&receiver, "system.opened");
 
     let unknown_region = "monitors: [{name: a, tcp: {address: 'a.test:1'}, regions: [mars]}]";
     for (text, expected) in [("job: []", "unknown"), (unknown_region, "`mars`")] {
@@ -143,6 +215,6 @@ fn a_standby_exits_with_a_rejected_file_and_resolves_the_report_with_a_valid_one
         second.process().log().contains("Vigilmon is on standby")
     });
     first.stop();
-    wait_for("system.resolved");
+    wait_for_report(&receiver, "system.resolved");
     assert_pages_once(&receiver, &site, "site", "local");
 }
