@@ -369,6 +369,15 @@ impl Directory {
         }
     }
 
+    /// The monitors and heartbeats that are not paused.
+    pub(crate) fn active_watched(&self) -> BTreeSet<MonitorId> {
+        let monitors = self.monitors().map(|it| (it.id, it.paused));
+        let all = monitors.chain(self.heartbeats().map(|it| (it.id, it.paused)));
+        all.filter(|(_, paused)| !paused)
+            .map(|(id, _)| id)
+            .collect()
+    }
+
     /// The current etag. It is a hash of IDs and versions, so it is stable across restarts.
     #[must_use]
     pub fn configuration_etag(&self) -> String {

@@ -76,6 +76,7 @@ mod smtp;
 mod status_pages;
 mod storage;
 mod subscribers;
+mod suspension;
 mod system;
 mod tokens;
 mod unevaluated;
@@ -364,7 +365,12 @@ impl ProjectFleet<'_> {
 
     /// Like [`Self::commit`], but holds only a part of the changes at a time. They must not contain
     /// events, and the caller must check the quotas.
-    async fn commit_iter(&self, mut changes: Changes<'_>) -> Result<(), Failure> {
+    /// The audit entries in `assigned` already have their projects.
+    async fn commit_iter(
+        &self,
+        mut changes: Changes<'_>,
+        assigned: Vec<Change>,
+    ) -> Result<(), Failure> {
         let (mailings, now) = (&self.context.mailings, self.context.clock.now());
         let (mut logged, mut page_effects) = (Vec::new(), Vec::new());
         let parts = std::iter::from_fn(|| {
@@ -373,7 +379,7 @@ impl ProjectFleet<'_> {
             page_effects.extend(mailings.prepare(&mut part, now));
             (!part.is_empty()).then_some(part)
         });
-        let mut all: Changes<'_> = Box::new(parts.flatten());
+        let mut all: Changes<'_> = Box::new(parts.flatten().chain(assigned));
         let commit = self.context.stores.state.commit_iter(&mut *all).await;
         drop(all);
         commit.map_err(|e| Failure::Store(e.into()))?;

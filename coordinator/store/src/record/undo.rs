@@ -314,6 +314,15 @@ impl Removal {
         }
     }
 
+    /// This record with other contents.
+    #[must_use]
+    pub fn with_contents(&self, removed: &Removed, seal: &dyn Seal) -> Self {
+        Self {
+            contents: removed_message(removed, seal).encode_to_vec().into(),
+            ..self.clone()
+        }
+    }
+
     /// # Errors
     /// The contents are damaged, or were encrypted with another key.
     pub fn decode(&self, seal: &dyn Seal) -> Result<Removed, StoreError> {

@@ -56,6 +56,54 @@ fn wait_for(receiver: &Receiver, inbox: &str, count: usize) -> Vec<String> {
 }
 
 #[test]
+fn an_object_that_was_removed_during_a_suspension_returns_as_the_tenant_left_it() {
+    let (mut up, receiver, site) = (
+        Up::start(&Options::new()),
+        Receiver::start(),
+        Target::start(),
+    );
+    let acme = tenant(&up, "acme", "--trusted");
+    let operator = up.cli().env("VIGILMON_PROJECT", "acme");
+    add_webhook(&acme, &receiver, "hook");
+    ok(
+        &acme,
+        &format!("monitor add site --http {} --every 1s", site.url()),
+    );
+    let job = add_heartbeat(&acme, "job");
+    add_heartbeat(&acme, "old");
+    ok(&acme, "heartbeat pause old");
+    let changes = || operator.rows(&["changes"]);
+    let before = changes().len();
+    ok(&operator, "project set acme --suspend quota");
+    assert_eq!(changes().len(), before + 1, "all pauses are one commit");
+    let removals = [
+        "monitor remove site",
+        "heartbeat remove job",
+        "heartbeat remove old",
+    ]
+    .map(|line| {
+        ok(&operator, line);
+        changes()[0]["id"].as_str().unwrap().to_owned()
+    });
+    ok(&operator, "project set acme --resume");
+    assert!(ok(&up.cli(), "audit -o json").contains("suspended: quota"));
+
+    up.start_again(&Options::new());
+    let undone = removals.map(|id| ok(&acme, &format!("undo {id}")));
+    assert_eq!(
+        undone.map(|it| it.contains("(paused)")),
+        [false, false, true]
+    );
+    site.behave(Behaviour::status(503));
+    wait_for(&receiver, "hook", 1);
+    assert_eq!(post(&format!("{job}/fail"), ""), 200);
+    assert_eq!(
+        wait_for(&receiver, "hook", 2),
+        ["incident.opened site", "incident.opened job"]
+    );
+}
+
+#[test]
 fn a_suspended_project_is_silent_and_pages_once_after_it_is_resumed() {
     let (receiver, site, control) = (Receiver::start(), Target::start(), Target::start());
     let options = Options::new();

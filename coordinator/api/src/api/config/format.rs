@@ -82,6 +82,13 @@ impl ChangeList {
 
     /// One step per created, updated or deleted object.
     pub(super) fn steps(mut self, plan: &Plan, extras: &PlanExtras) -> Vec<v1::ConfigStep> {
+        let restored_pause = |kind, name: &Name, paused: bool| {
+            (paused && extras.restored(kind, name.as_str()).is_some()).then(|| v1::ConfigChange {
+                field: "paused".to_owned(),
+                to: "true".to_owned(),
+                ..Default::default()
+            })
+        };
         let mut steps = Vec::new();
         for save in &plan.regions {
             let changes = self.changes(save, Self::region);
@@ -121,8 +128,9 @@ impl ChangeList {
             steps.push(step(Object::Route, &save.after.name, save, changes));
         }
         for save in &plan.monitors {
-            let changes = self.changes(save, |list, it| list.monitor(it));
+            let mut changes = self.changes(save, |list, it| list.monitor(it));
             let name = &save.after.spec.name;
+            changes.extend(restored_pause(ObjectKind::Monitor, name, save.after.paused));
             steps.push(v1::ConfigStep {
                 advice: all_advice(&save.after.spec.expand()),
                 ..step(Object::Monitor, name, save, changes)
@@ -143,8 +151,13 @@ impl ChangeList {
             .map(|removed| &removed.spec.name);
         steps.extend(removed.map(|name| removal(Object::Monitor, name)));
         for save in &plan.heartbeats {
-            let changes = self.changes(save, |list, it| list.heartbeat(it));
+            let mut changes = self.changes(save, |list, it| list.heartbeat(it));
             let name = &save.after.spec.name;
+            changes.extend(restored_pause(
+                ObjectKind::Heartbeat,
+                name,
+                save.after.paused,
+            ));
             let mut step = step(Object::Heartbeat, name, save, changes);
             if save
                 .before

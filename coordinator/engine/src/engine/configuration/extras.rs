@@ -1,11 +1,13 @@
 //! The inputs that both planning and applying need.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::objective::Objective;
+use vigilmon_common::project::Project;
 use vigilmon_common::removal::Cause;
-use vigilmon_store::undo::{ObjectKind, Removed, Restoration};
+use vigilmon_store::undo::{ObjectKind, Removal, Removed, Restoration};
 
 use super::Save;
 
@@ -22,6 +24,10 @@ pub struct PlanExtras {
     pub is_undo: bool,
     /// The result of [`Self::plan_objectives`].
     pub objectives: Vec<Save<Objective>>,
+    /// The new settings of the project, if its suspension changes.
+    pub(crate) project: Option<Project>,
+    /// Records that replace those of the same removed objects.
+    pub(crate) edited_removals: Vec<Arc<Removal>>,
     restorations: BTreeMap<ObjectKind, BTreeMap<String, Restoration>>,
 }
 

@@ -45,7 +45,11 @@ impl ProjectFleet<'_> {
             }
             .into());
         }
-        if plan.is_empty() && extras.objectives.is_empty() {
+        let project_changes = match &extras.project {
+            Some(project) => self.project_changes(by, project)?,
+            None => Vec::new(),
+        };
+        if plan.is_empty() && extras.objectives.is_empty() && project_changes.is_empty() {
             return Ok(());
         }
         for save in &plan.regions {
@@ -96,7 +100,10 @@ impl ProjectFleet<'_> {
         self.record_saves(&mut recorder, &plan, &extras, &reports);
         self.record_removals(&mut recorder, &plan, &extras, states);
         let restored = extras.restorations().map(|it| it.record.id);
-        let (record, removals) = self.finish(recorder, restored.collect());
+        let (record, mut removals) = self.finish(recorder, restored.collect());
+        removals
+            .added
+            .extend(extras.edited_removals.iter().cloned());
         let identities = self.restored_identities(&plan, &extras);
         let objectives = each(&extras.objectives, |save| {
             objectives::save_changes(by, save, audit_detail(&plan), began).into()
@@ -109,7 +116,10 @@ impl ProjectFleet<'_> {
             .chain(identities.iter().cloned().map(Change::Maintenance))
             .chain(removals.changes())
             .chain(record);
-        self.commit_iter(Box::new(changes)).await?;
+        self.commit_iter(Box::new(changes), project_changes).await?;
+        if let Some(project) = &extras.project {
+            self.project.set_settings(project.clone());
+        }
         self.log_maintenance(identities);
         for Save { after: saved, .. } in &plan.heartbeats {
             let message = match restorations.heartbeat_state(saved) {

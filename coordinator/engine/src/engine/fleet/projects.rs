@@ -55,21 +55,41 @@ impl ProjectFleet<'_> {
     ) -> Result<(), Failure> {
         let former = self.project.settings();
         let project = edit(&former)?;
+        let changes = self.project_changes(by, &project)?;
+        if changes.is_empty() {
+            return Ok(());
+        }
+        self.fleet.commit(changes).await?;
+        let trust_changed = project.trusted != former.trusted;
+        self.project.set_settings(project);
+        if trust_changed {
+            self.context.projects.publish_failing(&self.project);
+            self.reassign_monitors(self.context.clock.now()).await?;
+        }
+        Ok(())
+    }
+
+    /// The changes that save the project's new settings, with assigned audit entries. Empty if the settings
+    /// are the same.
+    pub(super) fn project_changes(
+        &self,
+        by: &Actor,
+        project: &Project,
+    ) -> Result<Vec<Change>, CommandError> {
         let mut allowed = Project::default_project();
         allowed.overrides.mails = project.overrides.mails;
-        if former.id.is_default() && project != allowed {
+        if project.id.is_default() && *project != allowed {
             return Err(CommandError::Rejected {
                 message: "the `default` project cannot be changed, except for its email limit"
                     .to_owned(),
                 hint: "create another project instead".to_owned(),
-            }
-            .into());
+            });
         }
-        if project == *former {
-            return Ok(());
+        if *project == *self.project.settings() {
+            return Ok(Vec::new());
         }
         let (object, now) = (format!("project {}", project.id), self.context.clock.now());
-        let (name, detail) = (project.name.as_str(), describe(&project));
+        let (name, detail) = (project.name.as_str(), describe(project));
         let entry = audit::entry(by, "project.update", &object, name, &detail, now);
         // Both the project's admins and the operators see the change in their audit log.
         let mut changes = vec![Change::PutProject(project.clone()), entry.clone()];
@@ -77,14 +97,7 @@ impl ProjectFleet<'_> {
         if !project.id.is_default() {
             changes.push(entry);
         }
-        self.fleet.commit(changes).await?;
-        let trust_changed = project.trusted != former.trusted;
-        self.project.set_settings(project);
-        if trust_changed {
-            self.context.projects.publish_failing(&self.project);
-            self.reassign_monitors(now).await?;
-        }
-        Ok(())
+        Ok(changes)
     }
 
     /// Sends the agents new assignments for the project's monitors, whose address policy has changed.

@@ -72,7 +72,7 @@ impl Recorder {
 /// The removal records that a commit adds and deletes.
 #[must_use]
 pub(super) struct RemovalUpdates {
-    added: Vec<Arc<Removal>>,
+    pub(super) added: Vec<Arc<Removal>>,
     deleted: BTreeSet<ObjectId>,
 }
 
