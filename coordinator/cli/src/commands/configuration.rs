@@ -127,7 +127,7 @@ pub(crate) async fn apply(
         print_report(&ChangeReport::planned(&plan), format);
         return Ok(exit::DONE);
     }
-    let applied = apply_plan(&client, request, plan.etag).await?;
+    let applied = apply_request(&client, request).await?;
     print_response(&applied, true, format);
     hint_urls(&applied);
     if applied
@@ -266,7 +266,7 @@ pub(crate) async fn apply_at_start(
         report.warn();
         return Ok(report.lines());
     }
-    let applied = apply_plan(client, request, plan.etag).await?;
+    let applied = apply_request(client, request).await?;
     hint_urls(&applied);
     let report = ChangeReport::applied(&applied);
     report.warn();
@@ -354,28 +354,14 @@ async fn planned(
     }
 }
 
-async fn apply_plan(
-    client: &Client,
-    mut request: Vec<u8>,
-    etag: String,
-) -> Result<v1::ApplyResponse, Failure> {
-    // An `ApplyRequest` is a `PlanRequest` with an etag, and concatenated messages are merged.
-    let etag = v1::ApplyRequest {
-        etag,
-        ..v1::ApplyRequest::default()
-    };
-    request.extend(etag.encode_to_vec());
-    let response = client.configuration().apply_encoded(request).await;
-    response.map(tonic::Response::into_inner).map_err(|status| {
-        let conflict = status.code() == tonic::Code::Aborted;
-        let mut failure = Failure::from(status);
-        if conflict {
-            failure.messages =
-                vec!["the configuration was changed concurrently; nothing was applied".to_owned()];
-            failure.hint = "review the changes with `vigilmon diff`, then apply again".to_owned();
-        }
-        failure
-    })
+/// An encoded `PlanRequest` is an `ApplyRequest` without an etag. Nobody has reviewed the plan, so the
+/// coordinator may plan again after a concurrent change.
+async fn apply_request(client: &Client, request: Vec<u8>) -> Result<v1::ApplyResponse, Failure> {
+    Ok(client
+        .configuration()
+        .apply_encoded(request)
+        .await?
+        .into_inner())
 }
 
 /// The planned or applied changes, for output.
@@ -557,8 +543,12 @@ fn action(step: &v1::ConfigStep) -> (&'static str, &'static str) {
 pub(super) fn step_line(step: &v1::ConfigStep) -> String {
     let (sign, _) = action(step);
     let head = format!("{sign} {} {}", step.object, step.name);
-    if step.changes.is_empty() {
-        return head;
+    match (step.action(), &step.changes[..]) {
+        (_, []) => return head,
+        (v1::ConfigAction::Create, [only]) if only.field == "paused" => {
+            return format!("{head} (paused)");
+        }
+        _ => {}
     }
     let describe = |it: &v1::ConfigChange| match step.action() {
         v1::ConfigAction::Delete => format!("{} {}", it.field, shown(&it.from)),

@@ -484,10 +484,7 @@ fn concurrent_applies_do_not_interleave() {
             .map(|(team, done)| (team, done.code, done.err))
             .into()
     });
-    assert!(codes.iter().any(|(_, code, _)| *code == 0), "{codes:?}");
-    for (_, code, stderr) in &codes {
-        assert!(*code == 0 || stderr.contains("concurrently"), "{codes:?}");
-    }
+    assert!(codes.iter().all(|(_, code, _)| *code == 0), "{codes:?}");
     let labels: std::collections::BTreeSet<String> = cli
         .rows(&["monitor", "list"])
         .iter()
@@ -498,6 +495,24 @@ fn concurrent_applies_do_not_interleave() {
         1,
         "all monitors have the label from the same file: {labels:?}"
     );
+}
+
+#[test]
+fn twenty_concurrent_applies_of_different_objects_all_succeed() {
+    let up = Up::start(&Options::coordinator().args(&["--api-rate", "0"]));
+    let cli = &up.cli();
+    std::thread::scope(|scope| {
+        for team in 0..20 {
+            let (file, label) = (format!("{team}.yaml"), format!("team={team}"));
+            write(
+                &up,
+                &file,
+                &format!("heartbeats: [{{name: job{team}, every: 1h, labels: {label}}}]"),
+            );
+            scope.spawn(move || cli.ok(&["apply", "-f", &file, "--prune", "--label", &label]));
+        }
+    });
+    assert_eq!(cli.rows(&["heartbeat", "list"]).len(), 20);
 }
 
 #[test]
