@@ -91,12 +91,13 @@ impl Importer<'_> {
     fn external_endpoint(&mut self, endpoint: &Value) {
         let mut heartbeat = Object::heartbeat(&title(endpoint));
         heartbeat.warn(
-            "its URL changes; make the job call the ping URL that `vigilmon heartbeat show` \
+            "the URL changes; make the job call the ping URL that `vigilmon heartbeat show` \
              prints, with the same `?success=` parameter",
         );
         let interval = endpoint.get("heartbeat").get("interval");
         if let Some(interval) = duration(interval, "heartbeat.interval", &mut heartbeat) {
             heartbeat.fields.set("every", interval);
+            self.alerts.set_grace(endpoint, &mut heartbeat);
             heartbeat.fields.set("alarm_before_first_ping", true);
         } else {
             heartbeat.fields.set("every", SPAN_MAX);

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
+use vigilmon_common::heartbeat::{SPAN_MAX, proposed_grace};
+
 use super::providers::{self, Settings};
 use super::{plain, raw, resolve_defaults, text};
 use crate::import::{Document, Id, Import, Kind, Object, Text, Value, limits, names, units};
@@ -80,8 +82,8 @@ fn lowest_threshold(
     for (alert, threshold) in alerts.iter().zip(thresholds) {
         if threshold != lowest {
             monitor.warn(format!(
-                "the `{key}` of {} is {lowest} instead of {threshold}, because all channels of a \
-                 monitor share `{field}`",
+                "the `{key}` of {} is {lowest} instead of {threshold}, because all channels \
+                 share `{field}`",
                 alert.name
             ));
         }
@@ -183,14 +185,27 @@ impl<'a> Alerts<'a> {
         }
     }
 
+    /// Gatus alerts no sooner than `failure-threshold` intervals after the last push.
+    pub(super) fn set_grace(&self, endpoint: &Value, heartbeat: &mut Object) {
+        let Some(every) = limits::duration(&heartbeat.fields, "every") else {
+            return heartbeat
+                .warn("it has the default `grace`, because the interval is a variable");
+        };
+        let [(key, _, default), _] = THRESHOLDS;
+        let alerts = self.active(endpoint, heartbeat);
+        let retries = lowest_threshold(&alerts, (key, "grace", default), heartbeat) - 1;
+        let grace = every.saturating_mul(retries).max(proposed_grace(every));
+        heartbeat.fields.set("grace", grace.min(SPAN_MAX));
+    }
+
     pub(super) fn warn_about_thresholds(&self, endpoint: &Value, heartbeat: &mut Object) {
         for alert in self.active(endpoint, heartbeat) {
             let [failures, successes] =
                 THRESHOLDS.map(|(key, _, default)| alert.threshold(key, default, heartbeat));
             if (failures, successes) != (1, 1) {
                 heartbeat.warn(format!(
-                    "the first failure opens an incident and the first success resolves it; the \
-                     thresholds in Gatus are {failures} and {successes}"
+                    "a reported failure alerts immediately, and one success resolves it; Gatus \
+                     uses `failure-threshold` {failures} and `success-threshold` {successes}"
                 ));
             }
         }

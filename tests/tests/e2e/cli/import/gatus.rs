@@ -200,3 +200,19 @@ fn imported_suites_keep_their_verdicts_and_hide_their_credentials() {
     let exported = cli.ok(&["export"]);
     assert!(!exported.contains("key-1234") && !exported.contains("w0rd"));
 }
+
+#[test]
+fn a_heartbeat_alerts_no_sooner_than_in_gatus() {
+    for (interval, alert, grace) in [
+        ("24h", "{type: slack}", "2d"),
+        ("24h", "{type: slack, failure-threshold: 1}", "2h24m"),
+        ("8000h", "{type: slack}", "400d"),
+    ] {
+        let config = format!(
+            "alerting: {{slack: {{webhook-url: 'https://chat.example.com/hook'}}}}
+external-endpoints: [{{name: job, token: a, heartbeat: {{interval: {interval}}}, alerts: [{alert}]}}]"
+        );
+        let yaml = super::import("gatus", &[("config.yaml", &config)]).yaml;
+        assert!(yaml.contains(&format!("grace: {grace}\n")), "{yaml}");
+    }
+}
