@@ -64,6 +64,23 @@ impl Fields {
         });
     }
 
+    /// Adds `Name: value` lines, which turns the headers into a list. Call it after setting the other headers.
+    pub(crate) fn add_header_lines(&mut self, lines: Vec<Text>) {
+        if lines.is_empty() {
+            return;
+        }
+        let mut all = Vec::new();
+        if let Some(Document::Map(headers)) = self.get(HEADER) {
+            for (name, value) in headers {
+                if let Document::Text(value) = value {
+                    all.push(Document::Text(format!("{name}: {value}")));
+                }
+            }
+        }
+        all.extend(lines.into_iter().map(Document::from));
+        self.set(HEADER, all);
+    }
+
     pub(crate) fn has_header(&self, name: &str) -> bool {
         let Some(Document::Map(headers)) = self.get(HEADER) else {
             return false;

@@ -21,10 +21,11 @@ pub(super) fn warn_about_credentials(monitor: &mut Object) {
                 .iter()
                 .any(|it| name.eq_ignore_ascii_case(it))
     };
-    let has_custom_secret = matches!(
-        options.get("header"),
-        Some(Document::Map(headers)) if headers.iter().any(is_custom_secret)
-    );
+    let has_custom_secret = match options.get("header") {
+        Some(Document::Map(headers)) => headers.iter().any(is_custom_secret),
+        // Headers are a list only if a name is in a secret.
+        other => other.is_some(),
+    };
     let host = units::url_host(url);
     let has_login = LOGINS.iter().any(|key| options.has(key))
         || STANDARD_HEADERS.iter().any(|name| options.has_header(name))

@@ -125,8 +125,9 @@ fn http(site: &Value, url: &str, monitor: &mut Object, import: &mut Import) {
         monitor.options.set("method", method);
     }
     monitor.options.set("follow_redirects", redirects);
-    headers(site, monitor);
+    let secret_lines = headers(site, monitor);
     body(site, monitor);
+    monitor.options.add_header_lines(secret_lines);
     statuses(site, monitor);
     keywords(site, monitor);
     if monitor.options.has("contains") || monitor.options.has("not_contains") {
@@ -137,9 +138,16 @@ fn http(site: &Value, url: &str, monitor: &mut Object, import: &mut Import) {
     }
 }
 
-fn headers(site: &Value, monitor: &mut Object) {
-    let mut headers: Vec<(&str, Text)> = Vec::new();
+/// Sets the headers, and returns the lines whose name is in a secret.
+fn headers(site: &Value, monitor: &mut Object) -> Vec<Text> {
+    let (mut headers, mut secret_lines) = (Vec::<(&str, Text)>::new(), Vec::new());
     for item in site.get("headers").items() {
+        if let Some(line) = item.text()
+            && variables::parse(line.split(':').next().unwrap_or(line)).has_variables()
+        {
+            secret_lines.push(variables::parse(line.trim()));
+            continue;
+        }
         // YAML reads an unquoted `- Name: value` as a map.
         let entries = item.entries().iter();
         let entries = entries.map(|(name, value)| Some((name.as_str(), value.text()?)));
@@ -170,6 +178,7 @@ fn headers(site: &Value, monitor: &mut Object) {
             monitor.request_header(name, value);
         }
     }
+    secret_lines
 }
 
 fn body(site: &Value, monitor: &mut Object) {

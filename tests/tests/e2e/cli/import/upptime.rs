@@ -9,6 +9,7 @@ use axum::routing::{get, post};
 use http::{HeaderMap, StatusCode};
 use tokio_stream::StreamExt as _;
 use vigilmon_tests::background::Served;
+use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{ports, wait};
@@ -84,4 +85,22 @@ status-website: {{name: Acme status}}
     }
     let page = Visitor::new(&up).get("/status/status").expect(200);
     page.shows("Acme status").shows("Sign-in (EU)");
+}
+
+#[test]
+fn a_header_that_is_entirely_a_secret_is_sent() {
+    let (up, site) = (Up::start(&Options::new()), Target::start());
+    let config = format!(
+        "sites: [{{name: api, url: '{}', headers: [$AUTH_HEADER, 'X-A: b']}}]",
+        site.url()
+    );
+    let yaml = super::import("upptime", &[(".upptimerc.yml", &config)]).yaml;
+    let cli = up.cli().env("AUTH_HEADER", "Authorization: Bearer hunter2");
+    crate::cli::restoration::applied(&cli, &yaml, "");
+    cli.ok(&["monitor", "check", "api"]);
+    let headers = site.hits().remove(0).headers;
+    assert_eq!(
+        [&headers["authorization"], &headers["x-a"]],
+        ["Bearer hunter2", "b"]
+    );
 }
