@@ -307,8 +307,13 @@ fn span(cells: &Cells<'_>, column: Column, noun: &str) -> Result<Option<Duration
     let Some(text) = cells.get(column) else {
         return Ok(None);
     };
-    let span = match number(text).zip(cells.units.get(&column)) {
-        Some((number, unit)) => duration::parse(&format!("{:.0}ms", number * f64::from(*unit))),
+    let (amount, suffix) = text.split_at(text.trim_end_matches(char::is_alphabetic).len());
+    let unit_millis = match suffix {
+        "" => cells.units.get(&column).map(|it| f64::from(*it)),
+        _ => (duration::parse(&format!("1{suffix}")).ok()).map(|it| it.as_secs_f64() * 1e3),
+    };
+    let span = match number(amount.trim_end()).zip(unit_millis) {
+        Some((number, unit)) => duration::parse(&format!("{:.0}ms", number * unit)),
         None => duration::parse(text),
     };
     let invalid = || {

@@ -186,3 +186,14 @@ fn an_interval_that_may_be_in_milliseconds_is_not_imported_as_seconds() {
     let (output, _) = imported("url,interval\nhttps://a.test/,45500ms\n");
     assert_eq!(output["monitors"].as_array().unwrap().len(), 1);
 }
+
+#[test]
+fn an_interval_can_be_a_fraction_with_its_own_unit() {
+    let rows =
+        "name,url,interval (min)\na,https://a.example/,1.5 min\nb,https://b.example/,\"0,5h\"\n";
+    let yaml = super::import("list", &[("list.csv", rows)]).yaml;
+    assert!(
+        yaml.contains("every: 1m30s") && yaml.contains("every: 30m"),
+        "{yaml}"
+    );
+}
