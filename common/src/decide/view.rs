@@ -87,6 +87,8 @@ pub struct RegionView {
     pub outcome: Option<OutcomeKind>,
     /// Why the region is failing, abstaining or degraded.
     pub reason: Option<Reason>,
+    /// Whether `reason` explains the missing vote, instead of describing the target's last conclusive result.
+    pub is_inconclusive: bool,
     /// Why the region has no vote. Empty if it has one.
     pub no_vote_reason: String,
     /// Whether it does not count toward the quorum: its agents decline the monitor, or another
@@ -173,6 +175,7 @@ impl MonitorState {
             connected.find_map(|voter| voter.inconclusive_reason().cloned())
         };
         let latest_reason = newest.and_then(|(_, streak)| streak.reason.as_deref().cloned());
+        let mut is_inconclusive = false;
         let reason: Option<Reason> = match region.vote {
             Some(_) => latest_reason,
             None if region.is_redundant => None,
@@ -187,10 +190,17 @@ impl MonitorState {
                     format!("{no_vote_reason}; it reports: {report}"),
                 ))
             }
-            None if region.keeps_decline => region
-                .decline
-                .map(|code| Reason::new(code, &no_vote_reason)),
-            None => inconclusive().or(latest_reason),
+            None if region.keeps_decline => {
+                is_inconclusive = true;
+                region
+                    .decline
+                    .map(|code| Reason::new(code, &no_vote_reason))
+            }
+            None => {
+                let inconclusive = inconclusive();
+                is_inconclusive = inconclusive.is_some();
+                inconclusive.or(latest_reason)
+            }
         };
         RegionView {
             region: region.name.clone(),
@@ -199,6 +209,7 @@ impl MonitorState {
             duration: newest.and_then(|(_, streak)| streak.duration),
             outcome: newest.map(|(_, streak)| streak.kind),
             reason,
+            is_inconclusive,
             no_vote_reason,
             declines: !region.is_eligible(),
         }
@@ -279,12 +290,10 @@ impl MonitorState {
         }
     }
 
-    /// An inconclusive result that can be permanent, unlike a missing first vote.
+    /// An inconclusive result whose cause is not in the agent. It can be permanent, unlike a missing first vote.
     fn persistent_error(&self) -> Option<&Reason> {
-        use ReasonCode::{DomainUnknown, ProxyFailed, ScriptUnavailable, ScriptUnknown};
-        let codes = [DomainUnknown, ProxyFailed, ScriptUnavailable, ScriptUnknown];
         let mut reasons = self.voters.iter().filter_map(|it| it.inconclusive_reason());
-        reasons.find(|reason| codes.contains(&reason.code))
+        reasons.find(|it| !it.is_decline() && !it.code.as_str().starts_with("agent_"))
     }
 
     /// The reason of the latest degraded result.

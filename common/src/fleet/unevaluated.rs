@@ -71,6 +71,7 @@ pub fn note_reject(view: &mut View, region: &Region, reject: &Reject) {
             }
         };
         region_view.reason = Some(Reason::new(code, reject.text.as_str()));
+        region_view.is_inconclusive = true;
         region_view.no_vote_reason = rejection_text(reject);
     }
 }
@@ -131,11 +132,7 @@ impl Unevaluated {
         if fault.is_none() && lacks_agents(view, &has_agent) {
             return None;
         }
-        let known = fault.or_else(|| {
-            without_vote
-                .iter()
-                .find_map(|r| r.reason.as_ref().filter(is_inconclusive))
-        });
+        let known = fault.or_else(|| without_vote.iter().find_map(|r| inconclusive_reason(r)));
         Some(Self {
             name: name.to_owned(),
             reason: match known {
@@ -185,9 +182,8 @@ impl Unevaluated {
     /// Describes an overdue monitor, which is reported without delay.
     #[must_use]
     pub fn overdue(name: &str, view: &View) -> Self {
-        let mut reasons = view.regions.iter().filter_map(|r| r.reason.as_ref());
         let fault = view.regions.iter().find_map(fault_of);
-        let known = fault.or_else(|| reasons.find(is_inconclusive));
+        let known = fault.or_else(|| view.regions.iter().find_map(inconclusive_reason));
         Self {
             name: name.to_owned(),
             reason: known.map_or_else(
@@ -206,7 +202,7 @@ const fn is_redundant(region: &RegionView) -> bool {
 
 /// The fault that prevents a region's vote. Blindness is omitted, because it has its own incident.
 fn fault_of(region: &RegionView) -> Option<&Reason> {
-    let reason = region.reason.as_ref().filter(is_inconclusive)?;
+    let reason = inconclusive_reason(region)?;
     (!region.declines && is_fault(reason) && reason.code != ReasonCode::AgentBlind)
         .then_some(reason)
 }
@@ -219,12 +215,8 @@ pub fn is_covered(view: &View, is_unavailable: impl Fn(&Region) -> bool) -> bool
     eligible.peek().is_some() && eligible.all(|r| is_unavailable(&r.region))
 }
 
-/// Whether a reason explains the missing vote, instead of an earlier failure of the target.
-fn is_inconclusive(reason: &&Reason) -> bool {
-    use ReasonCode::{AddressDenied, DomainUnknown, ProxyFailed, ScriptUnavailable, ScriptUnknown};
-    matches!(reason.code, AddressDenied | DomainUnknown | ProxyFailed)
-        || matches!(reason.code, ScriptUnavailable | ScriptUnknown)
-        || reason.code.as_str().starts_with("agent_")
+fn inconclusive_reason(region: &RegionView) -> Option<&Reason> {
+    region.reason.as_ref().filter(|_| region.is_inconclusive)
 }
 
 /// Tracks how long monitors have lacked a verdict.

@@ -9,6 +9,7 @@ fn region(id: &str, vote_state: VoteState, reason: Option<Reason>) -> RegionView
         duration: None,
         declines: false,
         outcome: None,
+        is_inconclusive: reason.is_some(),
         reason,
         no_vote_reason: "no vote yet".to_owned(),
     }
@@ -84,8 +85,9 @@ fn a_failed_domain_lookup_is_reported_with_its_reason_after_a_retry() {
 }
 
 #[test]
-fn an_inconclusive_script_is_reported_with_its_reason_at_any_interval() {
-    for code in [ReasonCode::ScriptUnavailable, ReasonCode::ScriptUnknown] {
+fn an_inconclusive_result_is_reported_with_its_reason_at_any_interval() {
+    use ReasonCode::{HttpStatus, ScriptUnavailable, ScriptUnknown};
+    for code in [ScriptUnavailable, ScriptUnknown, HttpStatus] {
         let reason = Some(Reason::new(code, "cause"));
         let view = unknown(vec![region("db", VoteState::Abstaining, reason)]);
         let found = Unevaluated::find("disk", Duration::from_secs(3600), &view, |_| true).unwrap();
@@ -112,7 +114,10 @@ fn other_missing_votes_are_not_attributed_to_a_blind_region() {
 fn outstanding_results_extend_the_reporting_delay() {
     let before = Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable");
     let view = unknown(vec![
-        region("eu-west", VoteState::Stale, Some(before)),
+        RegionView {
+            is_inconclusive: false,
+            ..region("eu-west", VoteState::Stale, Some(before))
+        },
         region("us-east", VoteState::Abstaining, None),
     ]);
     let hour = Duration::from_secs(3600);

@@ -760,7 +760,7 @@ impl Directory {
                 let why = self.in_region(&region.region, why);
                 if let Some(why) = why.filter(|why| why.code == ReasonCode::AgentCapability) {
                     region.no_vote_reason.clone_from(&why.text);
-                    region.reason = Some(why);
+                    (region.reason, region.is_inconclusive) = (Some(why), true);
                 }
             }
         }

@@ -337,6 +337,7 @@ fn a_view_is_converted_to_a_monitor_state() {
             duration: None,
             outcome: None,
             reason: None,
+            is_inconclusive: false,
             no_vote_reason: "its agent is gone".to_owned(),
         }],
         certificate_expires_at: Some(Time::from_secs(7)),

@@ -21,6 +21,7 @@ fn view(status: Status, vote_states: [VoteState; 3]) -> View {
         declines: false,
         outcome: None,
         reason: None,
+        is_inconclusive: false,
         no_vote_reason: String::new(),
     };
     View {
